@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from fleetrecover import limits
 from fleetrecover.commands import seed
@@ -89,7 +89,7 @@ def send(source: str, ranges: Sequence[seed.Range], route: PeerRoute) -> Probe[s
             "",
         ]
     )
-    command = replace(content, name="peer-send", script=script, shown=f"{{ {content.display}\n}} | {connect}")
+    command = Command("peer-send", script, timeout=content.timeout, shown=f"{{ {content.display}\n}} | {connect}")
     return Probe(command, lambda result: result.text.strip()[:200])
 
 

@@ -179,11 +179,12 @@ def _waves(ctx: PlanContext, reseed: ReseedSpec) -> tuple[Sequence[SeedTarget], 
 def _follow_stage(ctx: PlanContext, targets: Sequence[SeedTarget], reseed: ReseedSpec) -> Stage | None:
     """Seed and start the remaining members, independently of each other, while a quorum is available.
 
-    This is safe because their data is put in place only when complete, and they have not voted in the new term.
+    This is safe because their data is put in place only when complete, and they have not voted in the new term. It comes
+    through the bastion, because the running members keep connecting to their peer ports.
     """
     lanes = [
         [
-            _seed(ctx, target, reseed),
+            replace(_seed(ctx, target, reseed), route=None),
             *_adopt_target(ctx, target, reseed),
             _start_member(ctx, ctx.survey.node(target.host), "health"),
         ]
@@ -296,7 +297,7 @@ def _back_up(ctx: PlanContext, node: NodeFacts) -> list[Step]:
     return [KeepData(*ctx.where(node), part=part)]
 
 
-def _seed(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec) -> Step:
+def _seed(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec) -> SeedData:
     """Stage a host's new data. A missing data directory is created like the survivor's."""
     node, data = ctx.survey.node(target.host), ctx.survivor_node.data
     absent = node.data is None or not node.data.exists

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from fleetrecover.cluster.instances import own_container
+from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.options import AUTO, RecoverOptions
 from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.errors import Refused
@@ -33,11 +34,12 @@ def choose_method(ctx: PlanContext, *, survivor_is_fixed: bool) -> Method:
     survivor = ctx.survivor_node
     reseed = specify_reseed(ctx.survey, ctx.options, survivor.name, ctx.bump)
     heirs = reseed.hosts if isinstance(reseed, ReseedSpec) else (survivor.name,)
+    routes = sum(peer_route(ctx, ctx.survey.node(name)) is not None for name in heirs)
     estimates = TimeEstimates(
         size=survivor.db.size if survivor.db is not None else 0,
         hosts=len(heirs),
         log=wal_bytes_used(survivor.log) if survivor.log else 0,
-        direct=sum(peer_route(ctx, ctx.survey.node(name)) is not None for name in heirs),
+        direct=min(routes, quorum(len(heirs)) - 1) if ctx.options.writable_first else routes,
         link=ctx.link.speed,
     )
     if survivor.damage:

@@ -26,13 +26,14 @@ def peer_tls(monkeypatch):
     monkeypatch.setattr(routes, "peer_endpoint", lambda _, node: (f"https://{node.host.address}:2380", files))
 
 
-def plan_for(megabytes, link):
+def plan_for(megabytes, link, **options):
     fleet = FakeFleet.broken(3, 2, 0)
     fleet.databases = True
     survey = fleet.survey()
     first, *others = (replace(node, data=replace(node.data, free=10**12)) for node in survey.nodes)
     survey = replace(survey, nodes=(replace(first, db=replace(first.db, size=megabytes * MB)), *others))
-    return make_plan(survey, diagnose(survey, RecoverOptions()), RecoverOptions(), run="r", started="", link=link)
+    wish = RecoverOptions(**options)
+    return make_plan(survey, diagnose(survey, wish), wish, run="r", started="", link=link)
 
 
 def direct(plan):
@@ -62,3 +63,9 @@ def test_a_slow_link_that_cannot_be_avoided_means_a_reset(lacking):
     plan = plan_for(100, Link(VPN, frozenset({lacking})))
     assert plan.method.name == "reset"
     assert "about 2 MB will pass through this machine (20 Mbit/s)" in plan.notes
+
+
+def test_a_member_that_follows_a_running_quorum_is_served_through_the_bastion():
+    plan = plan_for(100, Link(), writable_first=True)
+    assert direct(plan) == ["n2"]
+    assert "about 102 MB will pass through this machine (1 Gbit/s)" in plan.notes
