@@ -155,7 +155,7 @@ def _remove(ctx: PlanContext, member: ClusterMember, contact: NodeFacts, why: st
 
 def _with_removals(ctx: PlanContext, prepare: Stage | None, contact: NodeFacts, work: _Work) -> list[Stage | None]:
     """Order the removals and the stage that stops their members. Raises Refused if they would cost the quorum."""
-    if not ctx.survey.content_hashes:
+    if not (ctx.survey.content_hashes and ctx.survey.same_content):
         return [prepare, *(_removal_stage(ctx, step, contact) for step in work.removing)]
     # The members that differ from --survivor may be a quorum, so each keeps voting until it is removed.
     voters, gone = voting(ctx.members), {step.member_id for step in work.removing}

@@ -8,6 +8,7 @@ from fleetrecover.lab.damage import tear_database, tear_wal
 from tests.e2e.faults import killed
 from tests.e2e.outages import assert_whole
 from tests.e2e.tool import tree_hash
+from tests.etcd.damage import last_leaf_short
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
@@ -113,6 +114,30 @@ def test_hosts_join_a_member_whose_peer_url_is_localhost(fleet):
     assert_whole(lab, tool, acknowledged)
 
 
+def raise_the_alarm(lab):
+    lab.wait_healthy()
+    link = lab.client().connect("etcd2")
+    link.request("POST", "/v3/maintenance/alarm", {"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": 1})
+    link.close()
+
+
+@pytest.mark.slow
+def test_under_the_alarm_a_survivor_that_contradicts_its_own_wal_fails_the_final_check(fleet):
+    """This cluster has no Raft snapshot yet, so the new members replay the WAL and get the write that the survivor lacks."""
+    lab, tool = fleet(3, "3.4.23")
+    acknowledged = lab.client().fill("/same/", 100)
+    lab.client().put("/last", "write")
+    lab.shell("etcd2", "docker stop etcd")
+    last_leaf_short(lab.host("etcd2").path(MEMBER), None)
+    lab.shell("etcd2", "docker start etcd")
+    raise_the_alarm(lab)
+    assert "The revision goes down" in " ".join(tool.run("recover", "--survivor", "etcd2").err.split())
+    killed(lab, Point("RemoveMember", "etcd2", "member-remove"), "recover", "--survivor", "etcd2")
+    done = tool.run("recover", "--survivor", "etcd2", "--yes", lab.name, "--json")
+    assert done.code == 22 and "etcd2 lacks revision" in done.document["error"], done.err
+    assert lab.client().verify(acknowledged, "etcd1").whole
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("version", ["3.5.30", "3.4.23"])
 def test_under_the_alarm_three_contents_are_settled_by_the_survivor(fleet, tmp_path, version):
@@ -125,10 +150,7 @@ def test_under_the_alarm_three_contents_are_settled_by_the_survivor(fleet, tmp_p
         database = lab.host(name).path(f"{MEMBER}/snap/db")
         database.write_bytes(database.read_bytes().replace(b"as-it-was-written", f"changed-on-{name}!".encode()))
         lab.shell(name, "docker start etcd")
-    lab.wait_healthy()
-    link = lab.client().connect("etcd2")
-    link.request("POST", "/v3/maintenance/alarm", {"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": 1})
-    link.close()
+    raise_the_alarm(lab)
     refused = tool.run("recover", "--yes", lab.name)
     assert refused.code == 20 and " ".join(refused.err.split()).count("has hash") == 3, refused.err
     assert tool.run("survey", "--save", str(tmp_path / "survey.json")).code == 0
