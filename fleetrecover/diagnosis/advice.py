@@ -11,7 +11,7 @@ from fleetrecover.cluster.run_data import evidence_backup
 from fleetrecover.cluster.supervisors import own_units, recreating_units
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.shell import join, quote
-from fleetrecover.diagnosis.suggestions import OnHost, Rerun, suggest
+from fleetrecover.diagnosis.suggestions import RECOVER, OnHost, Rerun, recover_from, suggest
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import DataDir, NodeFacts, Supervisor, Survey
@@ -81,6 +81,11 @@ def alarm_advice(survey: Survey, node: NodeFacts, kinds: Iterable[str]) -> str:
     return joined("; ", (_against(survey, node, kind) for kind in dict.fromkeys(kinds)))
 
 
+def recover_keeping_content(survey: Survey) -> Rerun:
+    """Return `recover`, with the `--survivor` that chose the content to keep: without it, a quorum's content would win."""
+    return recover_from(min(survey.same_content)) if survey.same_content and survey.content_hashes else RECOVER
+
+
 def _against(survey: Survey, node: NodeFacts, kind: str) -> str:
     if kind == "NOSPACE" and node.status is not None:
         compact = f"compact {node.status.revision}"
@@ -90,7 +95,7 @@ def _against(survey: Survey, node: NodeFacts, kind: str) -> str:
             line=line,
         )
     if kind == "CORRUPT" and survey.same_content:
-        return _("`fleetrecover recover` disarms it")
+        return _("`{recover}` disarms it", recover=recover_keeping_content(survey))
     if kind == "CORRUPT":
         disarm = by_etcdctl(survey, node, "alarm disarm")
         return _(

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from fleetrecover.cluster.members import live_seats, quorum, voting
+from fleetrecover.diagnosis.advice import recover_keeping_content
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.suggestions import Rerun, recover_from, suggest
 from fleetrecover.diagnosis.verification import Hashes
@@ -52,7 +53,7 @@ def damage_finding(survey: Survey, node: NodeFacts) -> Finding:
 def _advice(survey: Survey, node: NodeFacts) -> str:
     assert node.check is not None
     if survey.healthy:
-        return suggest("`{recover}` replaces this member")
+        return suggest("`{recover}` replaces this member", recover=recover_keeping_content(survey))
     if node.pair is not None:
         return suggest("its data can be rebuilt from {base} and its WAL", base=node.pair.base.label)
     if node.check.last_resort:
@@ -131,7 +132,7 @@ def damaged_members(survey: Survey) -> Iterator[Finding]:
     """Yield what the full check of each member's files found."""
     if survey.same_content:
         declared = ALARM_DECIDED if survey.content_hashes else ALARM_EXPLAINED
-        yield declared.on(None, hosts=", ".join(sorted(survey.same_content)))
+        yield declared.on(None, hosts=", ".join(sorted(survey.same_content)), recover=recover_keeping_content(survey))
     for node in survey.nodes:
         if node.check is None:
             continue

@@ -163,3 +163,9 @@ def test_members_that_differ_from_the_survivor_vote_until_they_are_removed(other
     order = [(type(step), step.node) for step in steps_of(plan, s.Fence | s.RemoveMember | s.DisarmAlarm)]
     assert order == [*[(s.RemoveMember, "n3")] * 2, (s.Fence, "n1"), (s.Fence, "n2"), (s.DisarmAlarm, "n3")]
     assert "only on n1, n2 is discarded" in data_loss(survey, diagnose(survey, RecoverOptions(survivor="n3")))[1]
+
+
+def test_advice_repeats_the_survivor_that_overrules_a_quorum():
+    found = diagnose(under_the_alarm((9, -1), (9, -1), (5, -1), survivor="n3"), RecoverOptions(survivor="n3"))
+    advice = [each.advice for each in found.findings if "fleetrecover recover" in each.advice]
+    assert advice and all("`fleetrecover recover --survivor n3`" in each for each in advice)
