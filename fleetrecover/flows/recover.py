@@ -397,7 +397,6 @@ class _Run:
         self, survey: Survey, plan: Plan, hosts: tuple[str, ...], away: dict[str, str]
     ) -> tuple[Survey, Verification]:
         """Verify that `hosts` are healthy members, and that those in `away` are not members."""
-        self.means.events.note(_("verifying the cluster"))
         logs = reads_all(survey, plan)
         foretell(self.means.memory, survey, () if logs else hosts)
 

@@ -399,6 +399,7 @@ class ConsoleEvents:
         self._waits = waits if waits is not None else Waits(self.note)
         self._keys: dict[int, int] = {}
         self._stage: StageProgress | None = None
+        self._finished: StageProgress | None = None
 
     def _say(self, text: str) -> None:
         with self._lock:
@@ -410,7 +411,7 @@ class ConsoleEvents:
         if self.verbose:
             self._say(formatted("[bold]{}[/]", escaped(stage.title)))
         else:
-            self._stage = StageProgress(stage, self._waits.plan)
+            self._stage = StageProgress(stage, self._waits.plan, self._finished)
 
     def step_begins(self, step: Step) -> None:
         """Note that a step has started. Without `verbose` it is shown only if it takes long."""
@@ -429,7 +430,7 @@ class ConsoleEvents:
             counted_in_stage = stage is not None and stage.record(step, outcome)
             finished = stage if counted_in_stage and stage is not None and stage.is_finished else None
             if finished is not None:
-                self._stage = None
+                self._stage, self._finished = None, finished
         if key is not None:
             self._waits.end(key, failed=outcome.error is not None)
         name = name_of(step)
@@ -440,7 +441,7 @@ class ConsoleEvents:
         elif not counted_in_stage:
             detail = formatted(": {}", outcome.detail) if outcome.detail else ""
             self._tell("✓", formatted("{}: {} ({:.1f} s){}", step.node, name, outcome.seconds, detail), "green")
-        if finished is not None:
+        if finished is not None and finished.has_line:
             self._say(escaped(finished.line()))
 
     def note(self, message: str) -> None:

@@ -22,6 +22,7 @@ from fleetrecover import limits
 from fleetrecover._compat import keep_old_names
 from fleetrecover.language import _, counted, formatted
 from fleetrecover.language import told as heard
+from fleetrecover.report.progress import place_of
 from fleetrecover.report.waits import Picture, Wait, Waits, seconds_left
 from fleetrecover.steps import Stage
 from fleetrecover.steps.labels import limit_text, name_of
@@ -84,12 +85,9 @@ def frame(hosts: Sequence[str], found: Picture, now: float, size: tuple[int, int
 
 
 def _headline(found: Picture, stage: Stage) -> str:
-    """Return the stage's title and progress, numbered as in the plan's outline."""
-    where = (
-        _("{index} of {count}: ", index=found.plan.index(stage.name) + 1, count=len(found.plan))
-        if stage.name in found.plan
-        else ""
-    )
+    """Return the stage's title and progress, with the number of the line that it will leave."""
+    place = place_of(stage.name, found.plan)
+    where = _("{index} of {count}: ", index=place[0], count=place[1]) if place else ""
     return _(
         "{location}{title}: {count} of {steps} done",
         location=where,

@@ -1,30 +1,71 @@
-"""Sum up the steps of a stage in one line."""
+"""Sum up the steps of a stage, or of a few related stages, in one line."""
 
 from __future__ import annotations
 
 import time
 from collections.abc import Sequence
+from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
-from fleetrecover.language import told
-from fleetrecover.records.results import StepResult
+from fleetrecover.language import _, told
 from fleetrecover.steps import Stage, Step
 from fleetrecover.util.text import visible
+
+if TYPE_CHECKING:  # the live view imports this module before the hosts are queried
+    from fleetrecover.records.results import StepResult
 
 TITLE = 48
 """Columns for a stage's title; a longer one pushes the figures to the right."""
 
+_SHARED_LINES = {"bump": "seed", "adopt-first": "start", "adopt": "start"}
+"""The stages that are reported on the line of a later one, so that a common recovery fits on 24 rows."""
+_CLOSING = "finish"
+"""The stage that only records the end of the run. It has no line; a failure in it is printed like any other."""
+
+
+def _line_of(name: str, plan: Sequence[str]) -> str:
+    """Return the stage on whose line a stage is reported."""
+    later = _SHARED_LINES.get(name, name)
+    return later if name in plan and later in plan[plan.index(name) :] else name
+
+
+def place_of(name: str, plan: Sequence[str]) -> tuple[int, int] | None:
+    """Return the number of a stage's line and the number of lines, or None if it has no numbered line.
+
+    >>> place_of("bump", ["fence", "bump", "seed", "quorum", "finish"])
+    (2, 3)
+    """
+    lines = [each for each in plan if each != _CLOSING and _line_of(each, plan) == each]
+    line = _line_of(name, plan)
+    return (lines.index(line) + 1, len(lines)) if line in lines else None
+
 
 class StageProgress:
-    """Counts the steps of a stage as they end. `plan` has the names of all stages, in order. Not thread-safe."""
+    """Counts the steps of a stage as they end. Not thread-safe.
 
-    def __init__(self, stage: Stage, plan: Sequence[str]) -> None:
+    `plan` has the names of all stages, in order. `earlier` is the progress of the stage that ran before.
+    """
+
+    def __init__(self, stage: Stage, plan: Sequence[str], earlier: StageProgress | None = None) -> None:
         self._stage = stage
-        self._place = f"[{plan.index(stage.name) + 1}/{len(plan)}] " if stage.name in plan else ""
+        self._line = _line_of(stage.name, plan)
+        self._place = place_of(stage.name, plan)
         self._pending = {id(step) for step in stage.steps}
+        self._hosts = {step.node for step in stage.steps}
         self._failed: set[str] = set()
-        self._started = time.monotonic()
+        self._started: float = time.monotonic()
+        self._title = stage.title
+        if earlier is not None and earlier._line == self._line and not earlier.has_line:
+            self._hosts |= earlier._hosts
+            self._started = earlier._started
+            if stage.name == "start":
+                self._title = _("Install data and start etcd")
+
+    @property
+    def has_line(self) -> bool:
+        """Whether to print `line` when the stage is finished. A stage that failed always has one."""
+        return bool(self._failed) or (self._line == self._stage.name != _CLOSING)
 
     def record(self, step: Step, result: StepResult) -> bool:
         """Count a step that has ended. Return False if it is not a step of this stage."""
@@ -44,8 +85,8 @@ class StageProgress:
 
     def line(self) -> str:
         """Return the stage's line in the reader's language: its number and title, the hosts that succeeded, the time."""
-        hosts = {step.node for step in self._stage.steps}
-        title = visible(told(self._stage.title))
-        done = f"{len(hosts - self._failed)}/{len(hosts)}"
+        place = "[{}/{}] ".format(*self._place) if self._place else ""
+        title = visible(told(self._title))
+        done = f"{len(self._hosts - self._failed)}/{len(self._hosts)}"
         seconds = time.monotonic() - self._started
-        return f"{self._place}{title}{' ' * max(1, TITLE - cell_len(title))}{done} {seconds:6.1f} s"
+        return f"{place}{title}{' ' * max(1, TITLE - cell_len(title))}{done} {seconds:6.1f} s"

@@ -38,7 +38,7 @@ def printed(lanes, fails=None, *, in_stage=True):
 
 def test_a_stage_is_one_numbered_line():
     [line] = printed([[step(host), step(host)] for host in HOSTS])
-    assert re.fullmatch(r"\[2/3\] Wait for a leader +3/3 +\d+\.\d s", line)
+    assert re.fullmatch(r"\[2/2\] Wait for a leader +3/3 +\d+\.\d s", line)
     assert len(line) <= 80
 
 
@@ -51,3 +51,30 @@ def test_a_failure_is_shown_and_the_stage_counts_the_other_hosts():
 def test_a_step_outside_of_a_stage_has_its_own_line():
     [line] = printed([[step("n1")]], in_stage=False)
     assert line.endswith("n1: wait for a leader (0.1 s): a detail")
+
+
+def stage_lines(fails_in=None):
+    """Run one step in each stage of the end of a reseed, on n1 first and then on the other hosts."""
+    hosts = {"adopt-first": HOSTS[:1], "adopt": HOSTS[1:], "start": HOSTS, "finish": HOSTS}
+    out, waits = io.StringIO(), Waits(print)
+    waits.plan = tuple(hosts)
+    fleet = Fleet("prod", tuple(Host(name, "127.0.0.1") for name in HOSTS))
+    events = ConsoleEvents(SafeConsole(file=out, width=80), fleet, waits=waits)
+    for name, nodes in hosts.items():
+        steps = [step(node) for node in nodes]
+        events.stage_begins(stage(name, f"Title of {name}", [[each] for each in steps]))
+        for each in steps:
+            error = FleetRecoverError("no space left") if (name, each.node) == (fails_in, "n3") else None
+            events.step_begins(each)
+            events.step_ends(each, StepResult("AwaitQuorum", each.node, 0.1, "", error))
+    return [re.sub(r" +\d+\.\d s$", "", " ".join(line.split())) for line in out.getvalue().splitlines()]
+
+
+def test_related_stages_share_a_line_and_the_closing_stage_has_none():
+    assert stage_lines() == ["[1/1] Install data and start etcd 3/3"]
+
+
+def test_a_stage_that_fails_always_has_its_own_line():
+    failure = "✗ n3: wait for a leader: no space left"
+    assert stage_lines("adopt") == [failure, "[1/1] Title of adopt 2/3", "[1/1] Title of start 3/3"]
+    assert stage_lines("finish")[1:] == [failure, "Title of finish 2/3"]
