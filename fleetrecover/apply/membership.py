@@ -153,7 +153,7 @@ def add_member(driver: Driver, step: s.AddMember) -> str:
     except FormatError:  # the connection was lost before its answer came
         added = driver.member_at(step.leader, step.peer_urls)
     return (
-        (_("learner {added_id:x}", added_id=added.id) if step.learner else _("voter {added_id:x}", added_id=added.id))
+        (_("learner {added_id:x}", added_id=added.id) if step.learner else _("voter {id:x}", id=added.id))
         if added
         else "added"
     )

@@ -131,10 +131,10 @@ def _flaw(reader: NodeReader, step: s.SeedData, legacy: SeedPayload, pieces: Seq
     for path in sorted(there.keys() | sizes.keys()):
         if there.get(path) != sizes.get(path):
             return _(
-                "{path} has {other_path} bytes, expected {path3}",
+                "{path} has {size} bytes, expected {expected}",
                 path=path,
-                other_path=there.get(path, "no"),
-                path3=sizes.get(path, "none"),
+                size=there.get(path, "no"),
+                expected=sizes.get(path, "none"),
             )
     found = reader.read(contents)
     edges = [edge for piece in pieces for edge in (piece.head, piece.behind)]
@@ -162,17 +162,17 @@ def _wrong_log(step: s.SeedData, legacy: SeedPayload, log: Log) -> str:
         )
     if (log.snap_name, log.segments) != (legacy.log.snap_name, legacy.log.segments):
         return _(
-            "it begins at {log_snap_name}, not at {other_log_snap_name}",
-            log_snap_name=log.snap_name or _("no snapshot"),
-            other_log_snap_name=legacy.log.snap_name or _("none"),
+            "it begins at {found}, not at {expected}",
+            found=log.snap_name or _("no snapshot"),
+            expected=legacy.log.snap_name or _("none"),
         )
     if compare_logs(legacy.log, log).differ_from is not None:
         return _("its WAL differs from that of {source}", source=step.source)
     if log.configuration.voters != step.voters:
         return _(
-            "its WAL lists the voters {ids}, expected {other_ids}",
+            "its WAL lists the voters {ids}, expected {expected}",
             ids=_ids(sorted(log.configuration.voters)),
-            other_ids=_ids(sorted(step.voters)),
+            expected=_ids(sorted(step.voters)),
         )
     return ""
 

@@ -70,7 +70,7 @@ def _differing(observed: Observed) -> Iterator[Finding]:
             sides = joined(
                 _(" and "),
                 (
-                    _("{identifier} on {names}", identifier=identifier[:19], names=", ".join(names))
+                    _("{subject} on {hosts}", subject=identifier[:19], hosts=", ".join(names))
                     for identifier, names in hosts.items()
                 ),
             )

@@ -69,7 +69,10 @@ def find(observed: Observed) -> Iterator[Finding]:
     valid = [seen for seen in files if seen.whole]
     if not valid:
         yield NO_VALID_SNAPSHOT.on(
-            None, names=joined(", ", sorted({_("{seen} on {node}", seen=seen.name, node=seen.node) for seen in files}))
+            None,
+            names=joined(
+                ", ", sorted({_("{subject} on {hosts}", subject=seen.name, hosts=seen.node) for seen in files})
+            ),
         )
         return
     newest = max(valid, key=lambda seen: seen.taken or 0.0)

@@ -29,7 +29,7 @@ def find(observed: Observed) -> Iterator[Finding]:
         versions = joined(
             "; ",
             (
-                _("{version} on {names}", version=version, names=", ".join(names))
+                _("{subject} on {hosts}", subject=version, hosts=", ".join(names))
                 for version, names in sorted(hosts.items())
             ),
         )

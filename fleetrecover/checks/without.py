@@ -87,7 +87,7 @@ def without(survey: Survey, conclusion: Conclusion, host: str) -> Without:
     if host not in names:
         raise InputError(
             _("--without {host}: there is no such host in the inventory", host=host),
-            hint=_("hosts: {names}", names=", ".join(names)),
+            hint=_("hosts: {hosts}", hosts=", ".join(names)),
         )
     voters = conclusion.diagnosis.voters
     others = [seat for seat in voters if seat.host != host]

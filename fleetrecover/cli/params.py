@@ -104,7 +104,7 @@ def _check_method(method: str) -> None:
     if method not in METHODS:
         raise UsageError(
             _("--method {method}: unknown method", method=method),
-            hint=_("one of: {methods}", methods=", ".join(METHODS)),
+            hint=_("one of: {choices}", choices=", ".join(METHODS)),
         )
 
 

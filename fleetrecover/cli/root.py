@@ -92,7 +92,7 @@ def options(
     if lang not in (None, *LANGUAGES):
         raise UsageError(
             _("--lang {lang}: unsupported language", lang=lang),
-            hint=_("one of: {languages}", languages=", ".join(LANGUAGES)),
+            hint=_("one of: {choices}", choices=", ".join(LANGUAGES)),
         )
     if log is not None:
         settings.lines.to_file(log)

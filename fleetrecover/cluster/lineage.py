@@ -61,7 +61,9 @@ def ahead_of_serving(survey: Survey, run: str, *, originals_only: bool = False) 
         if found.order is Order.UNKNOWN:
             unknown.append(formatted("{}: {}: {}", node.name, data.part, found.reason))
         elif (found.revisions, found.entries) > (best.revisions, best.entries):
-            best = BackupLead(found.revisions, found.entries, _("{part} on {node}", part=data.part, node=node.name))
+            best = BackupLead(
+                found.revisions, found.entries, _("{subject} on {hosts}", subject=data.part, hosts=node.name)
+            )
     return replace(best, unknown=tuple(unknown))
 
 

@@ -53,7 +53,7 @@ class ClusterMember:
     @property
     def called(self) -> str:
         """The label, starting with the word "member"."""
-        return _("member {host}", host=self.host or self.name) if self.host or self.name else self.by_id
+        return _("member {member}", member=self.host or self.name) if self.host or self.name else self.by_id
 
     @property
     def by_id(self) -> str:

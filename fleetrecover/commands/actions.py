@@ -299,7 +299,7 @@ def write_proof(paths: RunPaths, proof: Mapping[str, object]) -> Action:
     return Action.of(
         "write-proof",
         [write_file(paths.proof, _json(proof))],
-        shown=_("write {proof}", proof=paths.proof),
+        shown=_("write {path}", path=paths.proof),
         undo=_("nothing to undo"),
     )
 

@@ -209,7 +209,7 @@ def write_note(paths: RunPaths, name: str, value: Mapping[str, object]) -> Actio
     return snapshot_action(
         f"write-{name}",
         [write_file(paths.at(name), content, 0o600)],
-        shown=_("write {position}", position=paths.at(name)),
+        shown=_("write {path}", path=paths.at(name)),
         undo="a record",
     )
 

@@ -198,7 +198,7 @@ def permission_advice(who: str, name: str = "", engine: str = "") -> str:
     tried.
     """
     user = who.partition(" ")[0] or "USER"
-    there = _(" on {name}", name=name) if name else _(" on the node")
+    there = _(" on {host}", host=name) if name else _(" on the node")
     add = _(
         'log in as root (`user = "root"` under [ssh] in hosts.toml), or set `sudo = true` there and allow '
         "passwordless sudo with the line `{user} ALL=(root) NOPASSWD: ALL` in /etc/sudoers.d/fleetrecover{existing}",

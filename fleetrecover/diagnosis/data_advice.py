@@ -90,10 +90,10 @@ def without_survivor(survey: Survey, dead: frozenset[str], run: ActiveRun) -> st
     names = ", ".join(node.name for node in given)
     if run.survivor not in dead and not gone:
         return _(
-            "bring {run_survivor} back; or, if it is gone for good and powered off, `fleetrecover recover --dead "
-            "{other_run_survivor}` recovers from the copy of its data on {names}",
-            run_survivor=run.survivor,
-            other_run_survivor=quote(run.survivor),
+            "bring {survivor} back; or, if it is gone for good and powered off, `fleetrecover recover --dead "
+            "{argument}` recovers from the copy of its data on {names}",
+            survivor=run.survivor,
+            argument=quote(run.survivor),
             names=names,
         )
     moves = joined(", ", (_put_in_place(survey, node, run.run) for node in given if has_staged_seed(node, run.run)))
@@ -147,7 +147,7 @@ def keep_or_switch_advice(survey: Survey, serving: History, sides: Sequence[Hist
         if side is not serving
     }
     back = joined(
-        "; ", (_("to recover from {names}: {lines}", names=names, lines=lines) for names, lines in leaves.items())
+        "; ", (_("to recover from {names}: {steps}", names=names, steps=lines) for names, lines in leaves.items())
     )
     return suggest(
         "choose one side (the other is backed up): {stay}; {switch}, then `{recover}`", stay=keeps, switch=back

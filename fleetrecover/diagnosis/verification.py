@@ -388,7 +388,7 @@ def _not_reached(names: Sequence[str]) -> str:
 
 def _no_force(survey: Survey) -> CheckResult:
     forced = [
-        _("{name} on {node}", name=c.name, node=node.name)
+        _("{subject} on {hosts}", subject=c.name, hosts=node.name)
         for node in survey.nodes
         for c in node.containers
         if _can_force(c)
@@ -455,7 +455,7 @@ def _describe_policies(found: Mapping[str, Container | None], none: str) -> str:
             hosts.setdefault(container.restart_policy or "no", []).append(host)
     return (
         joined(
-            "; ", (_("{policy} on {names}", policy=policy, names=", ".join(names)) for policy, names in hosts.items())
+            "; ", (_("{subject} on {hosts}", subject=policy, hosts=", ".join(names)) for policy, names in hosts.items())
         )
         or none
     )

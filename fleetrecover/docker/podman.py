@@ -168,9 +168,9 @@ def _check(spec: ContainerSpec, config: Mapping[str, Any], host: Mapping[str, An
         if getattr(spec, attr) != (host.get(key) or type(getattr(spec, attr))()):
             raise Refused(
                 _(
-                    "HostConfig.{key} is {other_key!r}, but Config.CreateCommand has {value!r}",
+                    "HostConfig.{key} is {actual!r}, but Config.CreateCommand has {value!r}",
                     key=key,
-                    other_key=host.get(key),
+                    actual=host.get(key),
                     value=getattr(spec, attr),
                 )
             )

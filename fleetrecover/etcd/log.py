@@ -356,9 +356,9 @@ def _committed_fork(one: Log, other: Log, differ: int | None) -> Fork | None:
     return Fork(
         differ,
         _(
-            "committed on both, with terms {term_at} and {other_term_at}",
-            term_at=one.entries.term_at(differ),
-            other_term_at=other.entries.term_at(differ),
+            "committed on both, with terms {term} and {other_term}",
+            term=one.entries.term_at(differ),
+            other_term=other.entries.term_at(differ),
         ),
     )
 

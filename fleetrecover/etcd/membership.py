@@ -429,7 +429,7 @@ def members_from_v2store(
     members: dict[int, Member] = {}
     for key, entry in _object(child(cluster, "members").get("Children"), "members", source, base).items():
         member_id = parse_member_id(key, source=source, offset=base)
-        node = _object(entry, _("member {key}", key=key), source, base)
+        node = _object(entry, _("member {member}", member=key), source, base)
         merged: dict[str, Any] = {}
         for part in ("raftAttributes", "attributes"):
             raw = value_of(child(node, part))

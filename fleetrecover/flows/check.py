@@ -43,7 +43,7 @@ def check(fleet: Fleet, transport: Transport, without: str | None = None) -> Che
         names = ", ".join(host.name for host in fleet.hosts)
         raise InputError(
             _("--without {host}: there is no such host in the inventory", host=without),
-            hint=_("hosts: {names}", names=names),
+            hint=_("hosts: {hosts}", hosts=names),
         )
     survey, wish = survey_for(fleet, transport, RecoverOptions())
     conclusion = concluded(survey, diagnose(survey, wish), transport, wish)

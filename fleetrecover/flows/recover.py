@@ -179,13 +179,13 @@ def refuse_behind(survey: Survey, again: Survey) -> None:
         whose = _(" in {best}'s WAL", best=best.name) if best else ""
         raise Undetermined(
             _(
-                "the live cluster is at index {now}, revision {other_now}, but index {before}, revision "
-                "{other_before} was seen a moment ago{whose}. Wiped members may have bootstrapped a new cluster; "
+                "the live cluster is at index {index}, revision {revision}, but index {earlier_index}, revision "
+                "{earlier_revision} was seen a moment ago{whose}. Wiped members may have bootstrapped a new cluster; "
                 "nothing was changed",
-                now=now[0],
-                other_now=now[1],
-                before=before[0],
-                other_before=before[1],
+                index=now[0],
+                revision=now[1],
+                earlier_index=before[0],
+                earlier_revision=before[1],
                 whose=whose,
             ),
             hint=_("stop etcd on those members before more is written there; `fleetrecover diagnose` shows both sides"),

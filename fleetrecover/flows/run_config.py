@@ -48,7 +48,7 @@ def read_config(fleet: Fleet, transport: Transport, host: str, container: str | 
     except KeyError:
         known = ", ".join(each.name for each in fleet.hosts)
         raise InputError(
-            _("there is no host {host} in the inventory", host=host), hint=_("hosts: {known}", known=known)
+            _("there is no host {host} in the inventory", host=host), hint=_("hosts: {hosts}", hosts=known)
         ) from None
     reader, rt = NodeReader(target, transport), runtime_of(fleet, target)
     try:

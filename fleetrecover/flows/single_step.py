@@ -37,7 +37,7 @@ def do_next(
     must come first, this one has nothing left to do, or the nodes changed meanwhile.
     """
     if task not in TASKS:
-        raise UsageError(_("unknown task: {task}", task=task), hint=_("one of: {tasks}", tasks=", ".join(TASKS)))
+        raise UsageError(_("unknown task: {task}", task=task), hint=_("one of: {choices}", choices=", ".join(TASKS)))
     if host is not None and host not in {each.name for each in means.fleet.hosts}:
         raise UsageError(_("there is no host {host} in the inventory", host=host))
     return carry_out(_OneTask(means, wish, task, host), means)

@@ -284,10 +284,10 @@ def _refuse_tables(table: Table, source: Path, who: str) -> None:
             what = {list: _("a list"), bool: _("true or false")}.get(type(found), _("a table"))
             raise InputError(
                 _(
-                    "{source}: {name}: {other_name} is {subject}, but must be a single value",
+                    "{source}: {host}: {key} is {subject}, but must be a single value",
                     source=source,
-                    name=who,
-                    other_name=key,
+                    host=who,
+                    key=key,
                     subject=what,
                 )
             )

@@ -213,14 +213,14 @@ def _refuse_duplicates(source: Path, hosts: Sequence[Host], port: int) -> None:
                 raise InputError(
                     _(
                         "{source}: [[hosts]] number {number} ({host}): its {key} {address} is already used by number "
-                        "{other} ({other2})",
+                        "{other_number} ({other_host})",
                         source=source,
                         number=number,
                         host=host.name,
                         key=key,
                         address=address,
-                        other=other[0],
-                        other2=other[1],
+                        other_number=other[0],
+                        other_host=other[1],
                     ),
                     hint=_("list each node once. A duplicate would be counted, stopped and recovered twice"),
                 )

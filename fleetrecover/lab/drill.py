@@ -113,10 +113,10 @@ def drill(
     if not 1 <= lose < nodes:
         raise UsageError(
             _(
-                "--lose {lose}: must be from 1 to {nodes} with {other_nodes} nodes",
+                "--lose {lose}: must be from 1 to {most} with {nodes} nodes",
                 lose=lose,
-                nodes=nodes - 1,
-                other_nodes=nodes,
+                most=nodes - 1,
+                nodes=nodes,
             ),
             hint=_("at least one disk must survive"),
         )
@@ -168,10 +168,9 @@ def _raise_if_failed(proof: DrillResult) -> None:
     if not proof.ok:
         raise CheckFailed(
             _(
-                "the drill failed: of {proof_acknowledged} acknowledged keys {other_proof_acknowledged} are missing "
-                "and {wrong} are wrong",
-                proof_acknowledged=proof.acknowledged,
-                other_proof_acknowledged=proof.acknowledged - proof.found,
+                "the drill failed: of {acknowledged} acknowledged keys {missing} are missing and {wrong} are wrong",
+                acknowledged=proof.acknowledged,
+                missing=proof.acknowledged - proof.found,
                 wrong=proof.wrong,
             )
         )

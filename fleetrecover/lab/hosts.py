@@ -148,7 +148,7 @@ class Hosts:
             if spec.name == name:
                 return spec
         raise InputError(
-            _("lab {name} has no host {other_name!r}", name=self.name, other_name=name),
+            _("lab {lab} has no host {host!r}", lab=self.name, host=name),
             hint=", ".join(spec.name for spec in self._state.hosts),
         )
 

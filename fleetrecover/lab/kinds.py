@@ -185,7 +185,7 @@ def runtimes(text: str, nodes: int) -> tuple[str, ...]:
     unknown = next((word for word in words if word not in KINDS), None)
     if unknown is not None:
         raise InputError(
-            _("unknown lab runtime {unknown!r}", unknown=unknown), hint=_("one of: {kinds}", kinds=", ".join(KINDS))
+            _("unknown lab runtime {unknown!r}", unknown=unknown), hint=_("one of: {choices}", choices=", ".join(KINDS))
         )
     if len(words) not in (1, nodes):
         raise InputError(

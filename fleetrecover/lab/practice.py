@@ -179,9 +179,9 @@ class Score:
             (
                 _("writes lost"),
                 _(
-                    "{acknowledged:,} of {other_acknowledged:,}",
-                    acknowledged=self.acknowledged - self.found + self.changed,
-                    other_acknowledged=self.acknowledged,
+                    "{found:,} of {acknowledged:,}",
+                    found=self.acknowledged - self.found + self.changed,
+                    acknowledged=self.acknowledged,
                 ),
             ),
             (_("unsafe commands"), joined("; ", self.wrong_steps) or "none"),

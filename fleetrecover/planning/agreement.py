@@ -29,10 +29,9 @@ def check_agreement(agreed: Plan, choice: Choice | None, fresh: Plan | None, jud
     if fresh.method is not None and agreed.method is not None and fresh.method.name != agreed.method.name:
         raise StoppedPartWay(
             _(
-                "the method changed from {method_name} to {other_method_name} after etcd was stopped; no data was "
-                "moved",
-                method_name=agreed.method.name,
-                other_method_name=fresh.method.name,
+                "the method changed from {agreed} to {method} after etcd was stopped; no data was moved",
+                agreed=agreed.method.name,
+                method=fresh.method.name,
             ),
             hint=_("run the same command again to review and confirm the new plan, or {undo}", undo=undo),
         )

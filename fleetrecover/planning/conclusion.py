@@ -158,9 +158,7 @@ def reduced_cluster_advice(missing: tuple[str, ...], hosts: int) -> str:
     'The cluster is available on only one member. When etcd2, etcd3 are back (empty disks are fine), run `fleetrecover recover`.'
     """
     count = hosts - len(missing)
-    on = (
-        _("one member") if count == 1 else _("{members} of {other_members} members", members=count, other_members=hosts)
-    )
+    on = _("one member") if count == 1 else _("{members} of {total} members", members=count, total=hosts)
     return ngettext(
         "The cluster is available on only {on}. When {missing} is back (an empty disk is fine), run `fleetrecover "
         "recover`.",
@@ -231,9 +229,7 @@ def _not_chosen(survey: Survey, node: NodeFacts, diagnosis: Diagnosis, plan: Pla
     if mine == theirs:
         return Excluded(node.name, "equal-log", _("{end}, the same as {survivor}'s", end=end, survivor=plan.survivor))
     further = "longer-log" if mine > theirs else "shorter-log"
-    there = _(
-        "{survivor}'s at term {others}, index {others2}", survivor=plan.survivor, others=theirs[0], others2=theirs[1]
-    )
+    there = _("{survivor}'s at term {term}, index {index}", survivor=plan.survivor, term=theirs[0], index=theirs[1])
     return Excluded(node.name, further, formatted("{}, {}", end, there))
 
 

@@ -168,11 +168,11 @@ def differences(before: Basis, after: Basis) -> tuple[str, ...]:
         if was != now and not what.startswith("step "):
             found.append(
                 _(
-                    "{whose}{subject}: was {display}, is {other_display}",
+                    "{whose}{subject}: was {before}, is {now}",
                     whose=whose + ": " if whose else "",
                     subject=what,
-                    display=_display(was),
-                    other_display=_display(now),
+                    before=_display(was),
+                    now=_display(now),
                 )
             )
     steps = [[value for (__, what), value in side.items() if what.startswith("step ")] for side in (before, after)]

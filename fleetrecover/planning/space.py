@@ -48,18 +48,18 @@ def copy_size(ctx: PlanContext, node: NodeFacts) -> tuple[int, bool]:
     need = size + again + SPACE_MARGIN
     raise Refused(
         _(
-            "{node}: the copy of its data needs {size}, only {other_size} are free there",
+            "{node}: the copy of its data needs {needed}, only {free} are free there",
             node=node.name,
-            size=_mb(need),
-            other_size=_mb(free),
+            needed=_mb(need),
+            free=_mb(free),
         ),
         hint=_(
-            "free {size} on the filesystem of {data_dir} on {node}, or choose a directory on another filesystem of "
-            "{node} with {other_size} free: --work-dir DIR",
-            size=_mb(need - free),
+            "free {missing} on the filesystem of {data_dir} on {node}, or choose a directory on another filesystem of "
+            "{node} with {needed} free: --work-dir DIR",
+            missing=_mb(need - free),
             data_dir=ctx.data_dir(node),
             node=node.name,
-            other_size=_mb(need),
+            needed=_mb(need),
         )
         + (
             _(" (run `fleetrecover undo` first, because its data was already moved)")
@@ -87,10 +87,10 @@ def extra_wal_space(ctx: PlanContext, node: NodeFacts) -> int:
     if not ctx.is_adopted(node) and data.wal_free < need:
         raise Refused(
             _(
-                "{node}: the copy of its WAL needs {size}, only {other_size} are free there",
+                "{node}: the copy of its WAL needs {needed}, only {free} are free there",
                 node=node.name,
-                size=_mb(need),
-                other_size=_mb(data.wal_free),
+                needed=_mb(need),
+                free=_mb(data.wal_free),
             ),
             hint=_(
                 "free {size} on the filesystem of {wal} on {node}",
@@ -151,11 +151,11 @@ def back_up_to_work_dir(
     if free < least:
         raise Refused(
             _(
-                "{node}: even with --work-dir, the data directory needs {size} free, because etcd preallocates a full "
-                "WAL segment. Only {other_size} are free",
+                "{node}: even with --work-dir, the data directory needs {needed} free, because etcd preallocates a "
+                "full WAL segment. Only {free} are free",
                 node=node.name,
-                size=_mb(least),
-                other_size=_mb(free),
+                needed=_mb(least),
+                free=_mb(free),
             ),
             hint=_(
                 "free {size} on the filesystem of {wal} on {node}", size=_mb(least - free), wal=data, node=node.name
@@ -164,10 +164,10 @@ def back_up_to_work_dir(
     if ctx.work_dir.free < size + SPACE_MARGIN:
         raise Refused(
             _(
-                "{location}: {size} are needed, only {other_size} are free there",
+                "{location}: {needed} are needed, only {free} are free there",
                 location=where,
-                size=_mb(size + SPACE_MARGIN),
-                other_size=_mb(ctx.work_dir.free),
+                needed=_mb(size + SPACE_MARGIN),
+                free=_mb(ctx.work_dir.free),
             ),
             hint=_(
                 "`{on_host}` shows where there is more space", on_host=on_host(ctx.survey.fleet, node.host, "df -h")
@@ -187,11 +187,11 @@ def lacks_space(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> str | 
     for where, free, need in places:
         if free < need:
             return _(
-                "the new data needs {size} next to the backup, but only {other_size} are free there: free {size3} on "
+                "the new data needs {needed} next to the backup, but only {free} are free there: free {missing} on "
                 "the filesystem of {location}",
-                size=_mb(need),
-                other_size=_mb(free),
-                size3=_mb(need - free),
+                needed=_mb(need),
+                free=_mb(free),
+                missing=_mb(need - free),
                 location=where,
             )
     return None

@@ -126,7 +126,7 @@ class UndoPlan:
             )
         elif works and not self.serves_on:
             details.append(_("the cluster is available now, and will lose quorum again after the undo"))
-        details += [_("{name} is left out: {reason}", name=name, reason=why) for name, why in self.away.items()]
+        details += [_("{node} is left out: {reason}", node=name, reason=why) for name, why in self.away.items()]
         details += [
             _("{node}: {name} is not started: {reason}", node=node, name=name, reason=why)
             for (node, name), why in self.held_back.items()
@@ -485,12 +485,12 @@ def remains(survey: Survey, run: str, held_back: Collection[tuple[str, str]] = (
             if was != now:
                 wrong.append(
                     _(
-                        "{node}: {instance}, restart {now}, was {was}, restart {other_was}",
+                        "{node}: {instance}, restart {policy}, was {earlier_state}, restart {earlier_policy}",
                         node=node.name,
                         instance=called(survey, node, container),
-                        now=now[1],
-                        was=was[0],
-                        other_was=was[1],
+                        policy=now[1],
+                        earlier_state=was[0],
+                        earlier_policy=was[1],
                     )
                 )
             elif started(survey, node, run_dir, replace(container, id=old)):

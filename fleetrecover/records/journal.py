@@ -94,10 +94,10 @@ class PastRun:
         if self.members is None or self.members[0] == self.members[1]:
             return self.outcome or _("did not finish")
         return _(
-            "{outcome} ({members} of {other_members})",
+            "{outcome} ({members} of {total})",
             outcome=self.outcome or _("did not finish"),
             members=self.members[0],
-            other_members=self.members[1],
+            total=self.members[1],
         )
 
 

@@ -387,7 +387,7 @@ class _Master:
         try:
             socket = self._gateway.connected()
         except RemoteError as error:
-            raise type(error)(self.target.label, _("its {error}", error=error.message), hint=error.hint) from error
+            raise type(error)(self.target.label, _("its {damage}", damage=error.message), hint=error.hint) from error
         address = f"[{self.target.address}]" if ":" in self.target.address else self.target.address
         argv = session_argv(self._client, self._gateway.target, socket, forward=f"{address}:{self.target.port}")
         return shlex.join(argv).replace("%", "%%")

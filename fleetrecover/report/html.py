@@ -182,7 +182,7 @@ def _node(node: Mapping[str, Any]) -> tuple[str, ...]:
         _("yes") if node.get("reachable") else _("no: {error}", error=node.get("error")),
         f"{container.get('name')}: {container.get('state')}" if container else _("none"),
         (
-            _("{version}, healthy", version=etcd.get("version"))
+            _("{etcd}, healthy", etcd=etcd.get("version"))
             if etcd.get("healthy")
             else _("{version}, no leader", version=etcd.get("version"))
         )

@@ -136,7 +136,7 @@ def _bytes(wait: Wait, seconds: float, now: float) -> tuple[str, ...]:
     if not wait.whole:
         return (f"{_size(wait.moved)}, {_duration(seconds)}", _size(wait.moved), "")
     done = min(wait.moved, wait.whole)
-    of = _("{size} of {other_size}", size=_size(done), other_size=_size(wait.whole))
+    of = _("{done} of {total}", done=_size(done), total=_size(wait.whole))
     timed = _("{progress}, {duration} left", progress=of, duration=_duration(seconds_left(wait, now)))
     return (f"[{'#' * (BAR * done // wait.whole):{BAR}}] " + timed, timed, of, _size(done), "")
 

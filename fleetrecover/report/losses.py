@@ -85,7 +85,7 @@ def _sentence(groups: Sequence[Document], total: int) -> str:
     places: dict[str, list[str]] = {}
     for group in shown:
         place = (
-            _(" in {namespace}", namespace=group["namespace"])
+            _(" in {place}", place=group["namespace"])
             if group["namespace"]
             else _(" under {prefix}", prefix=group["prefix"])
             if group["prefix"]

@@ -34,11 +34,7 @@ def shortfall(members: int, missing: int) -> str:
     >>> shortfall(1, 2), shortfall(3, 0)
     (' (1 of 3 members)', '')
     """
-    return (
-        _(" ({members} of {other_members} members)", members=members, other_members=members + missing)
-        if missing
-        else ""
-    )
+    return _(" ({members} of {total} members)", members=members, total=members + missing) if missing else ""
 
 
 def check_mark(check: Mapping[str, Any]) -> str:

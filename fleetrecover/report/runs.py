@@ -50,7 +50,7 @@ def outcome_words(run: PastRun) -> str:
     if run.outcome is None:
         return _("did not end")
     of = (
-        _(" ({run_members} of {other_run_members})", run_members=run.members[0], other_run_members=run.members[1])
+        _(" ({members} of {total})", members=run.members[0], total=run.members[1])
         if run.members and run.members[0] < run.members[1]
         else ""
     )

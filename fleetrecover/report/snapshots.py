@@ -331,7 +331,7 @@ def _schedule_row(row: ScheduleRow) -> TableRow:
     good = (
         ""
         if status.good is None
-        else _("{duration} ago: {status}", duration=duration(status.clock - status.good), status=status.name)
+        else _("{duration} ago: {outcome}", duration=duration(status.clock - status.good), outcome=status.name)
     )
     return TableRow((row.node, wanted, status.means, last, good, rolling), note=row.problem)
 

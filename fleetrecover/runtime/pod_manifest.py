@@ -98,20 +98,20 @@ def _refuse(pod: Mapping[str, Any], own: Mapping[str, Any], name: str) -> None:
         )
         raise Unsupported(
             _(
-                "the pod of manifest {name} is in {location}; expected {namespace}, container {other_name}",
+                "the pod of manifest {name} is in {location}; expected {namespace}, container {container}",
                 name=name,
                 location=where,
                 namespace=NAMESPACE,
-                other_name=NAME,
+                container=NAME,
             )
         )
     for each in _list(own, "env"):
         if each.get("valueFrom"):
             raise Unsupported(
                 _(
-                    "manifest {name}: the variable {other_name} uses valueFrom, which is not supported",
+                    "manifest {name}: the variable {variable} uses valueFrom, which is not supported",
                     name=name,
-                    other_name=each.get("name"),
+                    variable=each.get("name"),
                 )
             )
     if own.get("envFrom"):
@@ -132,9 +132,9 @@ def _binds(pod: Mapping[str, Any], own: Mapping[str, Any], name: str) -> tuple[s
         if not path or mount.get("subPath") or mount.get("subPathExpr"):
             raise Unsupported(
                 _(
-                    "manifest {name}: the volume {other_name} is not a plain hostPath",
+                    "manifest {name}: the volume {volume} is not a plain hostPath",
                     name=name,
-                    other_name=mount.get("name"),
+                    volume=mount.get("name"),
                 )
             )
         found.append(Bind(str(path), str(mount["mountPath"]), ("ro",) if mount.get("readOnly") else ()).text)

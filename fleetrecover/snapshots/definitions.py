@@ -73,9 +73,9 @@ def parse(data: bytes, source: str) -> tuple[MemberDefinition, ...]:
     if schema != SCHEMA:
         raise FormatError(
             _(
-                "its member definitions have version {schema}; this release reads {other_schema}",
+                "its member definitions have version {schema}; this release reads {supported}",
                 schema=schema,
-                other_schema=SCHEMA,
+                supported=SCHEMA,
             ),
             source=source,
         )

@@ -204,7 +204,7 @@ def push(host: Host, transport: Transport, action: Action, source: Path, progres
     def attempt() -> Result:
         with source.open("rb") as file:
             result = transport.upload(
-                host, action.command, file, lambda done: progress(_("to {host}", host=host.name), done, size)
+                host, action.command, file, lambda done: progress(_("to {node}", node=host.name), done, size)
             )
         if result.exit_code in MAY_RUN_STILL:
             raise OutcomeUnknown(host.name, _("{command} timed out", command=action.command.name))

@@ -95,9 +95,9 @@ class BumpSeed(Step):
     def explain(self, rt: Runtime) -> Explained:
         def boot(copy: IsolatedCopy) -> tuple[str, ...]:
             copied = _(
-                "copy {position} to {other_position}, with commit index {end}",
-                position=self.kept.at(self.part),
-                other_position=self.paths.at(copy.part),
+                "copy {source} to {target}, with commit index {end}",
+                source=self.kept.at(self.part),
+                target=self.paths.at(copy.part),
                 end=copy.seed.end,
             )
             return self.begin(copy).command.display, copied, rt.shown(copy.spec)

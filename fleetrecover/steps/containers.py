@@ -336,7 +336,7 @@ class RemoveLeftover(ActionStep):
         return self.said(title, _("it has that run's label"), rt=rt)
 
     def told(self) -> str:
-        return _("{name} of run {made_by}", name=self.name, made_by=self.made_by)
+        return _("{name} of run {run}", name=self.name, run=self.made_by)
 
 
 @dataclass(frozen=True)

@@ -197,7 +197,7 @@ class Quarantine(Step):
             *(bump_in_place(self, rt, self.container, "booted", rt.shown(self.spec)) if self.bump else ()),
             f"{etcdctl} … endpoint health; endpoint status; member list; endpoint hashkv",
             rt.stop(self.container).command.display,
-            _("write {proof}", proof=self.paths.proof),
+            _("write {path}", path=self.paths.proof),
             actions.rename_part(self.paths, "booted", "reset").command.display,
             rt.remove(self.container, self.paths.run).command.display,
         )

@@ -67,9 +67,9 @@ class SeedData(Step):
             *(action.command.display for action in (*quarantine_removed(self, rt, self.quarantine), self.begin())),
             *(action.command.display for action in direct),
             _(
-                "cat {source}/snap/db   (on {other_source}) > {part}/member/snap/db   (its SHA-256 is compared)",
+                "cat {source}/snap/db   (on {host}) > {part}/member/snap/db   (its SHA-256 is compared)",
                 source=quote(source),
-                other_source=self.source,
+                host=self.source,
                 part=quote(part),
             ),
             _(
@@ -179,7 +179,7 @@ class ProveSeed(Step):
             f"{etcdctl} … endpoint health; endpoint status; member list; endpoint hashkv",
             rt.remove(self.container, self.paths.run).command.display,
             self.afterwards().command.display,
-            _("write {proof}", proof=self.paths.proof),
+            _("write {path}", path=self.paths.proof),
         )
         return Explained(
             _("verify the staged data (revision and hash), then stop the isolated etcd"),

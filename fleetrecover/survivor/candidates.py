@@ -109,7 +109,7 @@ def disqualify(ranked: Sequence[Candidate], possible: Electorates) -> list[Disqu
     for candidate in ranked:
         why = _disqualify_one(candidate, everyone, gone)
         if why is None and (other := seen.setdefault(candidate.log.node_id, candidate.host)) != candidate.host:
-            member = _("member {node_id:x}", node_id=candidate.log.node_id)
+            member = _("member {id:x}", id=candidate.log.node_id)
             reason = _(
                 "{host} and {other} both have the data of {member}: one disk is a copy of the other's",
                 host=candidate.host,

@@ -257,7 +257,7 @@ def _explain(case: _ProofInputs, names: Mapping[int, str]) -> Choice:
     # Report the electorate that is hardest to satisfy.
     hardest = max(possible, key=lambda voters: (logs_needed(len(voters)) - len(case.proving & voters), len(voters)))
     read = {candidate.log.node_id for candidate in evidence if candidate.honest}
-    missing = tuple(sorted(names.get(member, _("member {member:x}", member=member)) for member in hardest - read))
+    missing = tuple(sorted(names.get(member, _("member {id:x}", id=member)) for member in hardest - read))
     above = chosen.log.last.index - chosen.log.commit
     certain = 0 if case.known.unknown else certainly_unacknowledged(chosen, evidence, possible, case.everybody)
     return Choice(
@@ -380,10 +380,10 @@ def _describe_ineligible(chosen: Candidate, evidence: Sequence[Candidate]) -> li
     """Describe the members that `_ineligible_ahead` returns."""
     return [
         _(
-            "{host}'s WAL continues to term {term}, index {other_term}, but shows that it is not a voter",
+            "{host}'s WAL continues to term {term}, index {index}, but shows that it is not a voter",
             host=candidate.host,
             term=candidate.rank[0],
-            other_term=candidate.rank[1],
+            index=candidate.rank[1],
         )
         for candidate in _ineligible_ahead(chosen, evidence)
     ]
@@ -431,10 +431,10 @@ def _why(chosen: Candidate, evidence: Sequence[Candidate]) -> str:
         ", ",
         (
             _(
-                "{host} at term {other_term}, index {other_term2}",
+                "{host} at term {term}, index {index}",
                 host=other.host,
-                other_term=other.rank[0],
-                other_term2=other.rank[1],
+                term=other.rank[0],
+                index=other.rank[1],
             )
             for other in others
         ),

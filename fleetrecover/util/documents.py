@@ -114,7 +114,7 @@ def _measure(events: Iterable[Any]) -> None:
             values += more
         stack[-1].deepest = max(stack[-1].deepest, len(stack) - 1 + levels)
         if stack[-1].deepest > bounds.FILE_DEPTH:
-            raise OverLimit(_("line {line}: {too_deep}", line=event.start_mark.line + 1, too_deep=TOO_DEEP))
+            raise OverLimit(_("line {number}: {error}", number=event.start_mark.line + 1, error=TOO_DEEP))
         if values > bounds.FILE_YAML_VALUES:
             raise OverLimit(
                 _(

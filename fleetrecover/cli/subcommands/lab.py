@@ -167,7 +167,7 @@ def break_(
     """Break a host, or undo that."""
     if what not in BREAKAGES:
         raise UsageError(
-            _("unknown failure {subject!r}", subject=what), hint=_("one of: {faults}", faults=", ".join(FAULTS))
+            _("unknown failure {subject!r}", subject=what), hint=_("one of: {choices}", choices=", ".join(FAULTS))
         )
     BREAKAGES[what](rehearsal.Lab.load(name, progress=_tell), host)
     _tell(_("{host}: {subject} done", host=host, subject=what))

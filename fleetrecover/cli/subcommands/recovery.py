@@ -195,9 +195,9 @@ def _print_and_save(found: Survey, diagnosis: Diagnosis, made: Plan, output: Pat
         write_private(output, plan_text(document))
         say(
             _(
-                "saved to {output}; `fleetrecover recover --plan {other_output}` runs exactly this plan",
+                "saved to {output}; `fleetrecover recover --plan {argument}` runs exactly this plan",
                 output=output,
-                other_output=shlex.quote(str(output)),
+                argument=shlex.quote(str(output)),
             )
         )
     if settings.json:

@@ -145,7 +145,7 @@ def _container_finding(survey: Survey, node: NodeFacts, container: Container) ->
         return _second_finding(survey, node, container, name)
     if node.healthy and container is not renamed(survey, node):
         rename = OnHost(survey.fleet, node.host, runtime_of(survey.fleet, node.host).hand.rename(container.name, name))
-        advice = suggest("`{rename}` (this does not interrupt etcd)", rename=rename)
+        advice = suggest("`{command}` (this does not interrupt etcd)", command=rename)
     return RENAMED_INSTANCE.on(
         node.name, noun=noun_for(survey, node), container=container.name, name=name, advice=advice
     )

@@ -117,7 +117,7 @@ def leader_finding(survey: Survey, known: Sequence[ClusterMember]) -> Finding | 
         first.name,
         len(nodes),
         followers=", ".join(node.name for node in nodes),
-        name=seat.label if seat is not None else _("member {member_id}", member_id=hex_id(leader)),
+        name=seat.label if seat is not None else _("member {member}", member=hex_id(leader)),
         problem=problem or _("no answer in time"),
         stop=to_stop(survey, first),
     )

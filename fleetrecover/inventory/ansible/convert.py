@@ -73,11 +73,10 @@ class _Host:
             if secret(found):
                 raise InputError(
                     _(
-                        "{source}: {name}: {other_name} is encrypted with ansible-vault, which fleetrecover cannot "
-                        "decrypt",
+                        "{source}: {host}: {key} is encrypted with ansible-vault, which fleetrecover cannot decrypt",
                         source=self.source,
-                        name=self.name,
-                        other_name=name,
+                        host=self.name,
+                        key=name,
                     ),
                     hint=_("write the host into hosts.toml by hand"),
                 )
@@ -94,17 +93,17 @@ class _Host:
         if isinstance(found, list | Mapping):
             raise InputError(
                 _(
-                    "{source}: {name}: {other_name} is a list, but must be a single value",
+                    "{source}: {host}: {key} is a list, but must be a single value",
                     source=self.source,
-                    name=self.name,
-                    other_name=name,
+                    host=self.name,
+                    key=name,
                 )
                 if isinstance(found, list)
                 else _(
-                    "{source}: {name}: {other_name} is a table, but must be a single value",
+                    "{source}: {host}: {key} is a table, but must be a single value",
                     source=self.source,
-                    name=self.name,
-                    other_name=name,
+                    host=self.name,
+                    key=name,
                 )
             )
         if not isinstance(found, str) or "{" not in found:
@@ -117,10 +116,10 @@ class _Host:
         if "{{" in text or "{%" in text:
             raise InputError(
                 _(
-                    "{source}: {name}: {other_name} is a template ({found}) that fleetrecover cannot evaluate",
+                    "{source}: {host}: {key} is a template ({found}) that fleetrecover cannot evaluate",
                     source=self.source,
-                    name=self.name,
-                    other_name=name,
+                    host=self.name,
+                    key=name,
                     found=found,
                 ),
                 hint=_("replace the template with its value"),
@@ -128,9 +127,9 @@ class _Host:
         if text != found:
             self.notes.append(
                 _(
-                    "{name}: the template in {other_name} evaluates to {text}",
-                    name=self.name,
-                    other_name=name,
+                    "{host}: the template in {key} evaluates to {text}",
+                    host=self.name,
+                    key=name,
                     text=text,
                 )
             )

@@ -290,11 +290,11 @@ def _data(survey: Survey, survivor: NodeFacts, log: Log) -> Iterator[Refusal]:
         # Data from another cluster or a diverged log may hold acknowledged writes that the survivor lacks.
         if node.log.cluster_id != log.cluster_id:
             text = _(
-                "{node}'s data belongs to cluster {log_cluster_id:x}, but {name}'s to {other_log_cluster_id:x}",
+                "{node}'s data belongs to cluster {cluster_id:x}, but {name}'s to {other_cluster_id:x}",
                 node=node.name,
-                log_cluster_id=node.log.cluster_id,
+                cluster_id=node.log.cluster_id,
                 name=name,
-                other_log_cluster_id=log.cluster_id,
+                other_cluster_id=log.cluster_id,
             )
             yield Refusal(node.name, "other-cluster", text)
         elif compare_logs(node.log, log).fork is not None:

@@ -114,7 +114,7 @@ class _Place:
 
     def error(self, what: str) -> InputError:
         return InputError(
-            _("{path}, line {line}: {subject}", path=self.path, line=self.line, subject=what),
+            _("{path}, line {number}: {error}", path=self.path, number=self.line, error=what),
             hint=_(
                 "install the OpenSSH client. Without it only basic ssh_config is supported, so you can also put the "
                 "settings of these hosts in a separate file and set $FLEETRECOVER_SSH_CONFIG to it"
