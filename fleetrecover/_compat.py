@@ -567,10 +567,10 @@ MOVED: dict[str, dict[str, str]] = {
     "lab.kinds": {"lab.kinds": "Kind=HostKind"},
     "lab.services": {"lab.services": "Systemd=SystemdHost"},
     "language": {"language": "Told=Translated"},
-    "language.catalogue": {"language.catalogue": "Entry=Translation"},
+    "language.catalogue": {"_legacy.language": "Entry=Translation HERE KEYWORDS catalogue read"},
     "language.help": {"cli.help": "CONTEXT KEEP MOST help_is_told=install_help_formatter"},
     "language.layout": {"_legacy.language": "LEAST labelled"},
-    "language.reader": {"language.reader": "Reader=SentenceMatcher", "language.translator": "chinese"},
+    "language.reader": {"language.translator": "HAN Reader=Translator WIDE chinese"},
     "manual": {"_legacy.cli": "all_entries completion page", "cli.manpage": "Entry=ManualEntry SHELLS entries"},
     "model": {"model": "Telling=ReportingTransport"},
     "new_inventory": {

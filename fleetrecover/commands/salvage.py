@@ -17,10 +17,11 @@ from fleetrecover.commands.shell import copied, printf, quote, synced
 from fleetrecover.commands.snapshots import SHA
 from fleetrecover.etcd.bbolt import MAX_DEPTH, MAX_NODE, MetaPage
 from fleetrecover.etcd.pair import DataPair
+from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 
 PART, SCRATCH = "salvaged", "partial"
-_UNDO = "only the copy is changed"
+_UNDO = _("only the copy is changed")
 
 _WALK = r"""
 use strict;

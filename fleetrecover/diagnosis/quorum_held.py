@@ -21,9 +21,10 @@ from fleetrecover.diagnosis.rules.reachability import NO_SURVIVOR, validate_opti
 from fleetrecover.diagnosis.rules.replicas import restarted_wal_finding, unlogged_finding
 from fleetrecover.diagnosis.rules.runs import BACKUPS_REMAIN, restore_open, run_finding
 from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.language import N_, _, joined
 
 NO_MEMBER_LIST = FindingType(
-    "no-member-list", Severity.ERROR, "no healthy member returned a member list", "check again in a minute"
+    "no-member-list", Severity.ERROR, N_("no healthy member returned a member list"), N_("check again in a minute")
 )
 
 
@@ -91,17 +92,23 @@ def _with_remedy(
     vain = _unusable_survivor(survey, wish) if remedy is Remedy.REPAIR else None
     if vain is not None:
         return replace(blocked(vain, known, None, found, run), verdict=Verdict.DEGRADED)
-    why = "the cluster has quorum, but " + "; ".join(finding.message for finding in ranked(ill)[:3])
+    why = _(
+        "the cluster has quorum, but {message}", message=joined("; ", (finding.message for finding in ranked(ill)[:3]))
+    )
     return Diagnosis(Verdict.DEGRADED, remedy, known, ranked(found), open_run=run, why=why)
 
 
 def _healthy(known: Sequence[ClusterMember]) -> str:
-    return f"all {len(known)} members are healthy voters and agree" if len(known) != 1 else "its only member is healthy"
+    return (
+        _("all {count} members are healthy voters and agree", count=len(known))
+        if len(known) != 1
+        else _("its only member is healthy")
+    )
 
 
 SURVIVOR_WITHOUT_WAL = NO_SURVIVOR.variant(
-    "{node} has no intact WAL, so it cannot be the survivor",
-    "leave --survivor out: the cluster has quorum and needs no survivor",
+    N_("{node} has no intact WAL, so it cannot be the survivor"),
+    N_("leave --survivor out: the cluster has quorum and needs no survivor"),
 )
 
 
@@ -128,8 +135,12 @@ def _split_brain(
     found: list[Finding],
     run: ActiveRun | None,
 ) -> Diagnosis:
-    commands = "; or ".join(
-        " and ".join(f"`{to_stop(survey, survey.node(host), for_good=True)}`" for host in side) for side in sides
+    commands = joined(
+        _("; or "),
+        (
+            joined(_(" and "), (f"`{to_stop(survey, survey.node(host), for_good=True)}`" for host in side))
+            for side in sides
+        ),
     )
-    cause = SPLIT_BRAIN.on(None, sides=" against ".join(", ".join(side) for side in sides), commands=commands)
+    cause = SPLIT_BRAIN.on(None, sides=joined(_(" against "), (", ".join(side) for side in sides)), commands=commands)
     return blocked(cause, known, None, found, run)

@@ -37,6 +37,7 @@ from fleetrecover.etcd.membership import (
     parse_member_id,
 )
 from fleetrecover.etcd.protobuf import VARINT
+from fleetrecover.language import _
 
 MAGIC, VERSION = 0xED0CDAED, 2
 BRANCH, LEAF, META = 0x01, 0x02, 0x04
@@ -161,17 +162,19 @@ def fnv64a(data: bytes) -> int:
 def parse_meta(data: bytes, *, source: str, offset: int) -> MetaPage:
     """Parse and verify a meta page, header included (80 bytes suffice). Raises FormatError."""
     if len(data) < _HEADER.size + _META.size:
-        raise FormatError("the file is too short for a meta page", source=source, offset=offset)
-    _, flags, _, _ = _HEADER.unpack_from(data)
-    magic, version, page_size, _, root, _, _, high_water, txid, checksum = _META.unpack_from(data, _HEADER.size)
+        raise FormatError(_("the file is too short for a meta page"), source=source, offset=offset)
+    __, flags, __, __ = _HEADER.unpack_from(data)
+    magic, version, page_size, __, root, __, __, high_water, txid, checksum = _META.unpack_from(data, _HEADER.size)
     if magic != MAGIC or not flags & META:
-        raise FormatError("not a meta page of bbolt", source=source, offset=offset)
+        raise FormatError(_("not a meta page of bbolt"), source=source, offset=offset)
     if version != VERSION:
-        raise FormatError(f"bbolt's format version {version} is not known", source=source, offset=offset)
+        raise FormatError(
+            _("bbolt's format version {version} is not known", version=version), source=source, offset=offset
+        )
     if fnv64a(data[_HEADER.size : _HEADER.size + _META.size - 8]) != checksum:
-        raise FormatError("the meta page's checksum does not match", source=source, offset=offset)
+        raise FormatError(_("the meta page's checksum does not match"), source=source, offset=offset)
     if page_size not in PAGE_SIZES or not 2 <= root < high_water or high_water * page_size > 1 << 62:
-        raise FormatError("the meta page's numbers make no sense", source=source, offset=offset)
+        raise FormatError(_("the meta page's numbers make no sense"), source=source, offset=offset)
     return MetaPage(page_size, root, high_water, txid)
 
 
@@ -215,7 +218,14 @@ class _Tree:
         size = self.meta.page_size
         for page_id in ids:
             if not 2 <= page_id < self.meta.high_water:
-                raise self.fail(f"page {page_id} is outside of the file's {self.meta.high_water} pages", 0)
+                raise self.fail(
+                    _(
+                        "page {page_id} is outside of the file's {high_water} pages",
+                        page_id=page_id,
+                        high_water=self.meta.high_water,
+                    ),
+                    0,
+                )
         if not ids:
             return []
         heads = yield [(page_id * size, size) for page_id in ids]
@@ -223,22 +233,18 @@ class _Tree:
         more: list[tuple[int, int]] = []
         for page_id, data in zip(ids, heads, strict=True):
             offset = page_id * size
-            if len(data) < size:
-                raise self.fail(f"page {page_id} is cut off by the end of the file", offset)
-            own, flags, count, overflow = _HEADER.unpack_from(data)
-            if own != page_id:
-                raise self.fail(f"page {page_id} says that it is page {own}", offset)
-            if flags & 0x1F not in (BRANCH, LEAF):
-                raise self.fail(f"page {page_id} is neither branch nor leaf, its flags are {flags:#x}", offset)
+            flags, count, overflow = self._header(page_id, data)
             if overflow:
                 if page_id + overflow >= self.meta.high_water or overflow * size > MAX_NODE:
-                    raise self.fail(f"page {page_id} claims {overflow} overflow pages", offset)
+                    raise self.fail(
+                        _("page {page_id} claims {overflow} overflow pages", page_id=page_id, overflow=overflow), offset
+                    )
                 more.append((offset + size, overflow * size))
             self.loaded += (1 + overflow) * size
             pages.append(_Page(data, offset, flags & 0x1F, count))
         if self.loaded > self.meta.high_water * size:
-            raise self.fail("pages are part of each other", pages[0].offset)
-        while most is not None and sum(length for _, length in more) > most:
+            raise self.fail(_("pages are part of each other"), pages[0].offset)
+        while most is not None and sum(length for __, length in more) > most:
             left_out = more.pop(0)[0] - size
             pages = [page for page in pages if page.offset != left_out]
         if more:
@@ -248,9 +254,29 @@ class _Tree:
                 if page.offset in by_offset:
                     length, rest = by_offset[page.offset]
                     if len(rest) < length:
-                        raise self.fail("overflow pages are cut off by the end of the file", page.offset)
+                        raise self.fail(_("overflow pages are cut off by the end of the file"), page.offset)
                     pages[position] = _Page(page.data + rest, page.offset, page.flags, page.count)
         return pages
+
+    def _header(self, page_id: int, data: bytes) -> tuple[int, int, int]:
+        """Return the flags, the number of elements and the number of overflow pages of a branch or leaf page."""
+        size = self.meta.page_size
+        offset = page_id * size
+        if len(data) < size:
+            raise self.fail(_("page {page_id} is cut off by the end of the file", page_id=page_id), offset)
+        own, flags, count, overflow = _HEADER.unpack_from(data)
+        if own != page_id:
+            raise self.fail(_("page {page_id} says that it is page {own}", page_id=page_id, own=own), offset)
+        if flags & 0x1F not in (BRANCH, LEAF):
+            raise self.fail(
+                _(
+                    "page {page_id} is neither branch nor leaf, its flags are {flags:#x}",
+                    page_id=page_id,
+                    flags=flags,
+                ),
+                offset,
+            )
+        return flags, count, overflow
 
     def children(self, page: _Page) -> list[int]:
         """The page ids below a branch page."""
@@ -265,7 +291,7 @@ class _Tree:
         middle = start + key_size
         end = middle + value_size
         if end > len(page.data):
-            raise self.fail("an element reaches over the end of its page", page.offset + at if page.offset else 0)
+            raise self.fail(_("an element reaches over the end of its page"), page.offset + at if page.offset else 0)
         return flags, page.data[start:middle], page.data[middle:end]
 
     def pairs(self, page: _Page) -> Iterator[tuple[int, bytes, bytes]]:
@@ -276,23 +302,23 @@ class _Tree:
 
     def _check_count(self, page: _Page) -> None:
         if 16 + 16 * page.count > len(page.data):
-            raise self.fail(f"the page claims {page.count} elements, more than fit", page.offset)
+            raise self.fail(_("the page claims {count} elements, more than fit", count=page.count), page.offset)
         if page.flags == BRANCH and not page.count:
-            raise self.fail("a branch page without children", page.offset)
+            raise self.fail(_("a branch page without children"), page.offset)
 
     def bucket(self, value: bytes) -> _Bucket:
         """A bucket from its value in the parent."""
         if len(value) < _BUCKET.size:
-            raise self.fail("a bucket's header is cut off", 0)
-        root, _ = _BUCKET.unpack_from(value)
+            raise self.fail(_("a bucket's header is cut off"), 0)
+        root, __ = _BUCKET.unpack_from(value)
         if root:
             return _Bucket(root)
         inline = value[_BUCKET.size :]
         if len(inline) < _HEADER.size:
-            raise self.fail("an inline bucket is cut off", 0)
-        _, flags, count, _ = _HEADER.unpack_from(inline)
+            raise self.fail(_("an inline bucket is cut off"), 0)
+        __, flags, count, __ = _HEADER.unpack_from(inline)
         if flags & 0x1F != LEAF:
-            raise self.fail("an inline bucket is not a leaf", 0)
+            raise self.fail(_("an inline bucket is not a leaf"), 0)
         return _Bucket(0, _Page(inline, 0, LEAF, count))
 
     def contents(self, bucket: _Bucket) -> Plan[list[tuple[int, bytes, bytes]]]:
@@ -306,7 +332,9 @@ class _Tree:
         while ids:
             seen.update(ids)
             if len(seen) > MAX_PAGES:
-                raise self.fail(f"a bucket of more than {MAX_PAGES} pages that should be small", 0)
+                raise self.fail(
+                    _("a bucket of more than {max_pages} pages that should be small", max_pages=MAX_PAGES), 0
+                )
             below: list[int] = []
             for page in (yield from self.load(ids)):
                 if page.flags == BRANCH:
@@ -315,9 +343,9 @@ class _Tree:
                     found.extend(self.pairs(page))
                     total += len(page.data)
             if total > MAX_NODE:
-                raise self.fail(f"a bucket of more than {MAX_NODE} bytes that should be small", 0)
+                raise self.fail(_("a bucket of more than {max_node} bytes that should be small", max_node=MAX_NODE), 0)
             if len(set(below)) != len(below) or seen.intersection(below):
-                raise self.fail("pages refer to each other in a circle", bucket.root * self.meta.page_size)
+                raise self.fail(_("pages refer to each other in a circle"), bucket.root * self.meta.page_size)
             ids = below
         return found
 
@@ -325,7 +353,7 @@ class _Tree:
         """The last key of a bucket of any size; None when it is empty."""
         page = bucket.inline
         page_id = bucket.root
-        for _ in range(MAX_DEPTH):
+        for __ in range(MAX_DEPTH):
             if page is None:
                 (page,) = yield from self.load([page_id])
             self._check_count(page)
@@ -333,18 +361,20 @@ class _Tree:
                 return self.pair(page, page.count - 1)[1] if page.count else None
             page_id = _ELEMENT.unpack_from(page.data, 16 * page.count)[2]
             page = None
-        raise self.fail(f"the tree is more than {MAX_DEPTH} levels deep", page_id * self.meta.page_size)
+        raise self.fail(
+            _("the tree is more than {max_depth} levels deep", max_depth=MAX_DEPTH), page_id * self.meta.page_size
+        )
 
     def leaves_between(self, bucket: _Bucket, first: bytes, last: bytes, most: int) -> Plan[list[_Page]]:
         """Read the last `most` leaf pages of a bucket that may hold keys from `first` to `last`."""
         pages = [bucket.inline] if bucket.inline is not None else (yield from self.load([bucket.root]))
-        for _ in range(MAX_DEPTH):
+        for __ in range(MAX_DEPTH):
             if all(page.flags == LEAF for page in pages):
                 return pages
             below = [child for page in pages if page.flags == BRANCH for child in self.ranges(page)]
             ids = [page_id for page_id, begins, ends in below if begins <= last and (ends is None or ends > first)]
             pages = yield from self.load(ids[-most:], MAX_NODE)
-        raise self.fail(f"the tree is more than {MAX_DEPTH} levels deep", 0)
+        raise self.fail(_("the tree is more than {max_depth} levels deep", max_depth=MAX_DEPTH), 0)
 
     def ranges(self, page: _Page) -> Iterator[tuple[int, bytes, bytes | None]]:
         """Yield each child of a branch page: its id, its first key, and the next child's first key or None."""
@@ -353,7 +383,7 @@ class _Tree:
         for at in range(16, 16 + 16 * page.count, 16):
             start, size, page_id = _ELEMENT.unpack_from(page.data, at)
             if at + start + size > len(page.data):
-                raise self.fail("an element reaches over the end of its page", page.offset + at)
+                raise self.fail(_("an element reaches over the end of its page"), page.offset + at)
             starts.append((page_id, page.data[at + start : at + start + size]))
         for (page_id, begins), following in zip_longest(starts, starts[1:]):
             yield page_id, begins, following[1] if following else None
@@ -367,12 +397,14 @@ class _Tree:
 
     def _descend(self, read: ReadPages, ids: list[int], seen: set[int], depth: int) -> Iterator[_Page]:
         if depth > MAX_DEPTH:
-            raise self.fail(f"the tree is more than {MAX_DEPTH} levels deep", ids[0] * self.meta.page_size)
+            raise self.fail(
+                _("the tree is more than {max_depth} levels deep", max_depth=MAX_DEPTH), ids[0] * self.meta.page_size
+            )
         for start in range(0, len(ids), _BATCH):
             batch = ids[start : start + _BATCH]
             for page_id in batch:
                 if page_id in seen:
-                    raise self.fail("pages refer to each other in a circle", page_id * self.meta.page_size)
+                    raise self.fail(_("pages refer to each other in a circle"), page_id * self.meta.page_size)
                 seen.add(page_id)
             for page in drive(self.load(batch), read):
                 if page.flags == BRANCH:
@@ -392,7 +424,13 @@ def drive(plan: Plan[T], read: ReadPages) -> T:
         while True:
             parts = read(wanted)
             if len(parts) != len(wanted):
-                raise FormatError(f"{len(wanted)} ranges were asked for, {len(parts)} came back")
+                raise FormatError(
+                    _(
+                        "{wanted_count} ranges were asked for, {parts_count} came back",
+                        wanted_count=len(wanted),
+                        parts_count=len(parts),
+                    )
+                )
             wanted = plan.send(parts)
     except StopIteration as stop:
         result: T = stop.value
@@ -437,7 +475,11 @@ def facts_plan(source: str = "db", size: int | None = None) -> Plan[DbFacts]:
     meta = yield from _metas(source)
     if size is not None and meta.high_water * meta.page_size > size:
         raise FormatError(
-            f"the file has {size} bytes, {meta.high_water * meta.page_size} are in use: it is cut off",
+            _(
+                "the file has {size} bytes, {high_water} are in use: it is cut off",
+                size=size,
+                high_water=meta.high_water * meta.page_size,
+            ),
             source=source,
             offset=size,
         )
@@ -446,7 +488,7 @@ def facts_plan(source: str = "db", size: int | None = None) -> Plan[DbFacts]:
     buckets = {key: tree.bucket(value) for flags, key, value in root if flags & BUCKET_LEAF}
     if b"meta" not in buckets or b"key" not in buckets:
         raise FormatError(
-            "a bbolt database, but not etcd's: it has no buckets `meta` and `key`",
+            _("a bbolt database, but not etcd's: it has no buckets `meta` and `key`"),
             source=source,
             offset=meta.root * meta.page_size,
         )
@@ -454,7 +496,7 @@ def facts_plan(source: str = "db", size: int | None = None) -> Plan[DbFacts]:
     plans: list[Plan[Any]] = [tree.contents(buckets[name.encode()]) for name in small]
     *contents, last_key = yield from together([*plans, tree.last_key(buckets[b"key"])])
     found: dict[str, dict[bytes, bytes]] = {
-        name: {key: value for _, key, value in pairs} for name, pairs in zip(small, contents, strict=True)
+        name: {key: value for __, key, value in pairs} for name, pairs in zip(small, contents, strict=True)
     }
     return _facts(meta, source, found, last_key, tuple(sorted(name.decode("utf-8", "replace") for name in buckets)))
 
@@ -480,12 +522,12 @@ def read_facts(
         stable = read_meta(read, source).txid == facts.txid
         if stable or not left:
             return replace(facts, stable=stable)
-    raise ValueError("attempts must be at least 1")
+    raise ValueError(_("attempts must be at least 1"))
 
 
 def _count_keys(read: ReadPages, source: str) -> int:
     tree = _Tree(read_meta(read, source), source)
-    for _, name, value in drive(tree.contents(_Bucket(tree.meta.root)), read):
+    for __, name, value in drive(tree.contents(_Bucket(tree.meta.root)), read):
         if name == b"key":
             return sum(page.count for page in tree.leaves(read, tree.bucket(value)))
     return 0
@@ -522,7 +564,7 @@ def walk_buckets(read: ReadPages, source: str = "db") -> Iterator[tuple[bytes, I
     tree = _Tree(read_meta(read, source), source)
     for flags, name, value in drive(tree.contents(_Bucket(tree.meta.root)), read):
         if not flags & BUCKET_LEAF:
-            raise tree.fail("a key stands outside of any bucket", tree.meta.root * tree.meta.page_size)
+            raise tree.fail(_("a key stands outside of any bucket"), tree.meta.root * tree.meta.page_size)
         yield name, _contents(tree, read, tree.bucket(value))
 
 
@@ -534,7 +576,7 @@ def key_revisions(read: ReadPages, source: str = "db") -> Iterator[tuple[bytes, 
     for name, rows in walk_buckets(read, source):
         for revision, value in rows if name == b"key" else ():
             key = next((field.data for field in protobuf.fields(value, source=source) if field.number == 1), b"")
-            main = _revision(revision, "a key of the bucket `key`", source)
+            main = _revision(revision, _("a key of the bucket `key`"), source)
             yield key, None if len(revision) == 18 else main
 
 
@@ -548,7 +590,7 @@ def _number(value: bytes | None, what: str, source: str) -> int | None:
     if value is None:
         return None
     if len(value) != 8:
-        raise FormatError(f"{what} has {len(value)} bytes, not 8", source=source)
+        raise FormatError(_("{subject} has {count} bytes, not 8", subject=what, count=len(value)), source=source)
     return int.from_bytes(value, "big")
 
 
@@ -557,7 +599,7 @@ def _revision(value: bytes | None, what: str, source: str) -> int | None:
     if value is None:
         return None
     if len(value) not in (17, 18) or value[8:9] != b"_":
-        raise FormatError(f"{what} is not a revision", source=source)
+        raise FormatError(_("{subject} is not a revision", subject=what), source=source)
     return int.from_bytes(value[:8], "big")
 
 
@@ -566,7 +608,7 @@ def _facts(
 ) -> DbFacts:
     kept, auth = found.get("meta", {}), found.get("auth", {}).get(b"authEnabled") == b"\x01"
     cluster = found.get("cluster", {})
-    last = _revision(last_key, "the last key", source)
+    last = _revision(last_key, _("the last key"), source)
     finished = _revision(kept.get(b"finishedCompactRev"), "finishedCompactRev", source)
     scheduled = _revision(kept.get(b"scheduledCompactRev"), "scheduledCompactRev", source)
     removed = found.get("members_removed", {})
@@ -605,7 +647,7 @@ def _downgrade(value: bytes | None, source: str) -> str:
     """Parse `cluster/downgrade`: JSON {"target-version": "3.5.0", "enabled": true} (3.5 on)."""
     parsed = parse_json(value, source=source) if value else {}
     if not isinstance(parsed, dict):
-        raise FormatError("the downgrade is not an object", source=source)
+        raise FormatError(_("the downgrade is not an object"), source=source)
     return str(parsed.get("target-version") or "unknown") if parsed.get("enabled") else ""
 
 
@@ -617,7 +659,7 @@ def _members(found: dict[bytes, bytes], source: str) -> Iterator[Member]:
     for key, value in found.items():
         parsed = parse_json(value, source=source)
         if not isinstance(parsed, dict):
-            raise FormatError("a member is not an object", source=source)
+            raise FormatError(_("a member is not an object"), source=source)
         yield member_from_json(parsed, _id(key, source), source=source)
 
 
@@ -627,12 +669,12 @@ def _conf_state(value: bytes | None, source: str) -> ConfState | None:
         return None
     parsed = parse_json(value, source=source)
     if not isinstance(parsed, dict):
-        raise FormatError("confState is not an object", source=source)
+        raise FormatError(_("confState is not an object"), source=source)
 
     def ids(name: str) -> tuple[int, ...]:
         listed = parsed.get(name) or []
         if not isinstance(listed, list) or not all(type(item) is int for item in listed):
-            raise FormatError(f"confState's {name} is not a list of ids", source=source)
+            raise FormatError(_("confState's {name} is not a list of ids", name=name), source=source)
         return tuple(listed)
 
     return ConfState(ids("voters"), ids("learners"))

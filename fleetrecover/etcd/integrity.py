@@ -21,6 +21,7 @@ from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, protobuf
 from fleetrecover.etcd.bbolt import BRANCH, BUCKET_LEAF, LEAF, DbFacts, MetaPage, Ranges, ReadPages
 from fleetrecover.etcd.protobuf import BYTES, VARINT
+from fleetrecover.language import _
 
 _HEADER = struct.Struct("<QHHI")
 _BRANCH = struct.Struct("<IIQ")
@@ -108,13 +109,13 @@ def walk(read: ReadPages, db: DbFacts, wanted: Set[bytes] = frozenset(), *, prun
     walker.bucket(meta.root, buckets.extend)
     for flags, name, value in buckets:
         if not flags & BUCKET_LEAF or len(value) < 16:
-            raise FormatError("the root page holds a key that is no bucket", source="db")
-        visit = rows.add if name == b"key" else lambda _: None
+            raise FormatError(_("the root page holds a key that is no bucket"), source="db")
+        visit = rows.add if name == b"key" else lambda __: None
         root = int.from_bytes(value[:8], "little")
         if root:
             walker.bucket(root, visit, prune=prune and name == b"key")
         else:
-            visit(_leaf(value[16:], "an inline bucket"))
+            visit(_leaf(value[16:], _("an inline bucket")))
     return replace(rows.tree(), dropped=tuple(walker.dropped), patches=tuple(walker.patches))
 
 
@@ -138,13 +139,13 @@ _Visit = Callable[[list[_Element]], None]
 def _leaf(page: bytes, name: str) -> list[_Element]:
     count = int.from_bytes(page[10:12], "little")
     if len(page) < 16 + 16 * count:
-        raise FormatError(f"{name} claims more elements than fit", source="db")
+        raise FormatError(_("{name} claims more elements than fit", name=name), source="db")
     found = []
     for at in range(16, 16 + 16 * count, 16):
         flags, start, key_size, value_size = _LEAF.unpack_from(page, at)
         middle = at + start + key_size
         if middle + value_size > len(page):
-            raise FormatError(f"an element of {name} reaches past its end", source="db")
+            raise FormatError(_("an element of {name} reaches past its end", name=name), source="db")
         found.append((flags, page[at + start : middle], page[middle : middle + value_size]))
     return found
 
@@ -152,7 +153,7 @@ def _leaf(page: bytes, name: str) -> list[_Element]:
 def _branch(page: bytes, name: str) -> list[tuple[bytes, int]]:
     count = int.from_bytes(page[10:12], "little")
     if not count or len(page) < 16 + 16 * count:
-        raise FormatError(f"{name} is a branch with {count} children", source="db")
+        raise FormatError(_("{name} is a branch with {count} children", name=name, count=count), source="db")
     elements = ((at, *_BRANCH.unpack_from(page, at)) for at in range(16, 16 + 16 * count, 16))
     return [(page[at + start : at + start + size], child) for at, start, size, child in elements]
 
@@ -177,17 +178,17 @@ class _Walker:
 
     def subtree(self, page_id: int, first: bytes | None, end: bytes | None, depth: int, visit: _Visit) -> bytes:
         """Walk a page whose keys must begin with `first` and stay below `end`. Returns the first key that remains."""
-        page, name = self.load(page_id), f"page {page_id}"
+        page, name = self.load(page_id), _("page {page_id}", page_id=page_id)
         is_leaf = page[8] & 0x1F == LEAF
         elements, children = (_leaf(page, name), []) if is_leaf else ([], _branch(page, name))
-        keys = [key for _, key, _ in elements] or [key for key, _ in children]
+        keys = [key for __, key, __ in elements] or [key for key, __ in children]
         # bbolt copies a page's first key into its branch whenever it writes the page, so a stale page rarely matches
         if (first is not None and keys[:1] != [first]) or (end is not None and keys[-1] >= end):
-            raise FormatError(f"{name} holds other keys than its branch says", source="db")
+            raise FormatError(_("{name} holds other keys than its branch says", name=name), source="db")
         if any(one >= other for one, other in pairwise(keys)):
-            raise FormatError(f"the keys of {name} are out of order", source="db")
+            raise FormatError(_("the keys of {name} are out of order", name=name), source="db")
         if depth > bbolt.MAX_DEPTH or (self.leaf_depth and is_leaf != (depth == self.leaf_depth)):
-            raise FormatError(f"{name} is at the wrong depth of its tree", source="db")
+            raise FormatError(_("{name} is at the wrong depth of its tree", name=name), source="db")
         self.claim(page_id, len(page) // self.meta.page_size)
         if not is_leaf:
             return self.branch(page_id, page, children, end, depth, visit)
@@ -199,7 +200,7 @@ class _Walker:
         self, page_id: int, page: bytes, children: list[tuple[bytes, int]], end: bytes | None, depth: int, visit: _Visit
     ) -> bytes:
         kept = []
-        for (key, child), following in zip(children, [*(key for key, _ in children[1:]), end], strict=True):
+        for (key, child), following in zip(children, [*(key for key, __ in children[1:]), end], strict=True):
             try:
                 kept.append((self.subtree(child, key, following, depth + 1, visit), child))
             except FormatError as error:
@@ -211,32 +212,35 @@ class _Walker:
             content = _branch_page(page, kept)
             # bbolt asserts that a branch has two children when it rebalances one
             if len(kept) < 2 or len(content) > len(page) or len(self.dropped) > MAX_DROPPED:
-                raise _CannotPrune(f"too much is destroyed below page {page_id}", source="db")
+                raise _CannotPrune(_("too much is destroyed below page {page_id}", page_id=page_id), source="db")
             self.patches.append(PagePatch(page_id * self.meta.page_size, content.hex()))
         return kept[0][0]
 
     def load(self, page_id: int) -> bytes:
-        size, name = self.meta.page_size, f"page {page_id}"
+        size, name = self.meta.page_size, _("page {page_id}", page_id=page_id)
         if not 2 <= page_id < self.meta.high_water:
-            raise FormatError(f"{name} is outside the file's {self.meta.high_water} pages", source="db")
+            raise FormatError(
+                _("{name} is outside the file's {high_water} pages", name=name, high_water=self.meta.high_water),
+                source="db",
+            )
         [page] = self.read([(page_id * size, size)])
-        own, flags, _, overflow = _HEADER.unpack_from(page.ljust(16, b"\0"))
+        own, flags, __, overflow = _HEADER.unpack_from(page.ljust(16, b"\0"))
         if own != page_id:
-            raise FormatError(f"{name} identifies itself as page {own}", source="db")
+            raise FormatError(_("{name} identifies itself as page {own}", name=name, own=own), source="db")
         if flags & 0x1F not in (BRANCH, LEAF):
-            raise FormatError(f"{name} is neither a branch nor a leaf", source="db")
+            raise FormatError(_("{name} is neither a branch nor a leaf", name=name), source="db")
         if page_id + overflow >= self.meta.high_water or overflow * size > bbolt.MAX_NODE:
-            raise FormatError(f"{name} claims {overflow} overflow pages", source="db")
+            raise FormatError(_("{name} claims {overflow} overflow pages", name=name, overflow=overflow), source="db")
         if overflow:
             page += self.read([((page_id + 1) * size, overflow * size)])[0]
         if len(page) != (1 + overflow) * size:
-            raise FormatError(f"{name} is cut off by the end of the file", source="db")
+            raise FormatError(_("{name} is cut off by the end of the file", name=name), source="db")
         return page
 
     def claim(self, first: int, count: int) -> None:
         for page_id in range(first, first + count):
             if self.seen[page_id >> 3] >> (page_id & 7) & 1:
-                raise FormatError(f"page {page_id} is referenced twice", source="db")
+                raise FormatError(_("page {page_id} is referenced twice", page_id=page_id), source="db")
             self.seen[page_id >> 3] |= 1 << (page_id & 7)
 
 
@@ -262,11 +266,11 @@ class _Rows:
         self.gaps: list[Gap] = []
 
     def add(self, rows: list[_Element]) -> None:
-        if any(len(key) not in (17, 18) or key[8:9] != b"_" for _, key, _ in rows):
-            raise FormatError("a key of the bucket `key` is not a revision", source="db")
+        if any(len(key) not in (17, 18) or key[8:9] != b"_" for __, key, __ in rows):
+            raise FormatError(_("a key of the bucket `key` is not a revision"), source="db")
         for row in rows:
-            _, revision, value = self.last = row
-            main, _, sub = _REVISION.unpack_from(revision)
+            __, revision, value = self.last = row
+            main, __, sub = _REVISION.unpack_from(revision)
             if main > self.floor:
                 self.count(main, sub)
             if len(revision) == 17:

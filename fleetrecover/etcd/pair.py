@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from fleetrecover.etcd.integrity import PagePatch
+from fleetrecover.language import _
 
 
 class BaseKind(StrEnum):
@@ -44,13 +45,15 @@ class Base:
     def label(self) -> str:
         """The database, for a person."""
         return {
-            BaseKind.OWN: "its own database",
-            BaseKind.MEMBER: f"the database of {self.host}",
-            BaseKind.SNAPSHOT: f"the snapshot {f'{self.host}:' if self.host else ''}{self.path}",
-            BaseKind.EMPTY: "an empty database",
-            BaseKind.PREVIOUS: "the previous transaction of its database",
-            BaseKind.SCANNED: "the newest intact tree in its database",
-            BaseKind.DAMAGED: "the readable part of its database",
+            BaseKind.OWN: _("its own database"),
+            BaseKind.MEMBER: _("the database of {location}", location=self.host),
+            BaseKind.SNAPSHOT: _(
+                "the snapshot {host}{path}", host=self.host + ":" if self.host else "", path=self.path
+            ),
+            BaseKind.EMPTY: _("an empty database"),
+            BaseKind.PREVIOUS: _("the previous transaction of its database"),
+            BaseKind.SCANNED: _("the newest intact tree in its database"),
+            BaseKind.DAMAGED: _("the readable part of its database"),
         }[self.kind]
 
 

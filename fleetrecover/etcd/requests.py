@@ -25,6 +25,7 @@ from fleetrecover.etcd.frames import ENTRY, FRAME, parse_head, span_of
 from fleetrecover.etcd.integrity import Gap, KeyVersion, Tree
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.protobuf import BYTES, VARINT
+from fleetrecover.language import _
 
 _MAX_NESTING = 16
 
@@ -225,7 +226,7 @@ def _request(index: int, payload: bytes) -> Request:
 
 def _transaction(request: Request, data: bytes, depth: int) -> tuple[list[_Operation], list[_Operation]]:
     if depth > _MAX_NESTING:
-        raise FormatError("transactions are nested too deeply")
+        raise FormatError(_("transactions are nested too deeply"))
     branches: dict[int, list[_Operation]] = {2: [], 3: []}
     for part in protobuf.fields(data):
         if part.number == 1:

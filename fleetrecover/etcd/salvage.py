@@ -25,7 +25,7 @@ from fleetrecover.etcd.pair import Base, BaseKind, DataPair
 from fleetrecover.etcd.protobuf import write_varint
 from fleetrecover.etcd.requests import LostKey, Request, lost_keys, requests_behind, requests_in, skipped_write
 from fleetrecover.etcd.seed import MARGIN, hard_state
-from fleetrecover.util.text import counted
+from fleetrecover.language import _, counted, formatted, joined
 
 PREALLOCATED = 64_000_000
 """Bytes that etcd allocates for a WAL segment before it writes to it."""
@@ -69,9 +69,13 @@ class CheckedDatabase:
         """What is missing; empty if the database passed every check."""
         if self.tree.missing:
             first = self.tree.first_missing
-            return f"it lacks {counted(self.tree.missing, 'revision')} above the compaction, from revision {first} on"
+            return _(
+                "it lacks {revisions} above the compaction, from revision {first} on",
+                revisions=counted(self.tree.missing, "revision"),
+                first=first,
+            )
         if self.skipped:
-            return f"it lacks the write of WAL entry {self.skipped}, which it claims to have applied"
+            return _("it lacks the write of WAL entry {skipped}, which it claims to have applied", skipped=self.skipped)
         return ""
 
 
@@ -104,16 +108,20 @@ def visible_damage(log: Log | str | None, db: DbFacts | str | None, received: Co
     indexes of the databases that a leader sent.
     """
     if isinstance(log, str):
-        return f"WAL is damaged: {log}"
+        return _("WAL is damaged: {log}", log=log)
     if log is None:
         written = isinstance(db, DbFacts) and db.revision > 1
-        return "wal/ is deleted or empty, and only the database remains" if written else ""
+        return _("wal/ is deleted or empty, and only the database remains") if written else ""
     if isinstance(db, str):
-        return f"database is damaged: {db}"
+        return _("database is damaged: {reason}", reason=db)
     if db is None:
-        return "database is missing" if log.snapshot.index else ""  # else etcd rebuilds it from entry 1
+        return _("database is missing") if log.snapshot.index else ""  # else etcd rebuilds it from entry 1
     if db.consistent_index < log.snapshot.index and log.snapshot.index not in received:
-        return f"database is at entry {db.consistent_index}, behind its .snap file at {log.snapshot.index}"
+        return _(
+            "database is at entry {consistent_index}, behind its .snap file at {index}",
+            consistent_index=db.consistent_index,
+            index=log.snapshot.index,
+        )
     return ""
 
 
@@ -170,13 +178,19 @@ def unbroken_log(files: LogFiles) -> UnbrokenLog:
                 raise
     name, last = names[-1], log.entries.last
     if not log.tail.offset:
-        raise FormatError("the last segment is empty", source=name)
+        raise FormatError(_("the last segment is empty"), source=name)
     if end is not None and not _is_last_record(files.read(name), end):
-        return UnbrokenLog(files, log, f"the WAL is cut at damage after entry {last}; later entries are lost", True)
+        return UnbrokenLog(
+            files, log, _("the WAL is cut at damage after entry {last}; later entries are lost", last=last), True
+        )
     if end is not None:
-        return UnbrokenLog(files, log, f"the WAL's damaged last record, after entry {last}, may have been acknowledged")
+        return UnbrokenLog(
+            files, log, _("the WAL's damaged last record, after entry {last}, may have been acknowledged", last=last)
+        )
     if files.segments[name] < PREALLOCATED:
-        return UnbrokenLog(files, log, f"the WAL's last segment was truncated, so entries after {last} may be lost")
+        return UnbrokenLog(
+            files, log, _("the WAL's last segment was truncated, so entries after {last} may be lost", last=last)
+        )
     return UnbrokenLog(files, log)
 
 
@@ -219,10 +233,20 @@ def best_pair(
     last = unbroken.log.entries.last
     if reached is not None and reached.consistent_index > last:
         # An older base would fit this WAL, and silently lack what only the member's own database has.
-        raise FormatError(f"it ends at entry {last}, and the database has applied {reached.consistent_index}")
+        raise FormatError(
+            _(
+                "it ends at entry {last}, and the database has applied {consistent_index}",
+                last=last,
+                consistent_index=reached.consistent_index,
+            )
+        )
     newest_snap = _newest_snap(files)
     if newest_snap > last and not unbroken.lossy:
-        doubt = f"the WAL ends at entry {last}, before the .snap file at {newest_snap}; later entries are lost"
+        doubt = _(
+            "the WAL ends at entry {last}, before the .snap file at {newest_snap}; later entries are lost",
+            last=last,
+            newest_snap=newest_snap,
+        )
         unbroken = replace(unbroken, doubt=doubt, lossy=True)
     for database in _candidates(own, others):
         try:
@@ -243,7 +267,7 @@ def _facts(own: Database | None) -> DbFacts | None:
     return None
 
 
-_UNVERIFIED = (
+_UNVERIFIED = _(
     "the database is an older tree of a damaged file, and its pages below the last compaction cannot be verified"
 )
 
@@ -268,10 +292,10 @@ def _paired(unbroken: UnbrokenLog, database: Database, reached: DbFacts | None) 
     if base.kind is not BaseKind.EMPTY:
         base, db, gaps = _checked_base(unbroken, database)
     elif stretch.entries.first != 1:
-        raise FormatError("the WAL does not begin at entry 1")
+        raise FormatError(_("the WAL does not begin at entry 1"))
     revision = reached.revision if reached is not None and base.kind is not BaseKind.DAMAGED else 0
     if revision > db.revision + stretch.entries.last - db.consistent_index:
-        raise FormatError(f"the WAL has too few entries to bring it to revision {revision}")
+        raise FormatError(_("the WAL has too few entries to bring it to revision {revision}", revision=revision))
     lossy = unbroken.lossy or base.kind is BaseKind.DAMAGED
     pair = DataPair(base, (), stretch.tail.offset, doubt=unbroken.doubt, revision=revision, lossy=lossy)
     pair, log = _with_start(pair, unbroken, db)
@@ -280,10 +304,14 @@ def _paired(unbroken: UnbrokenLog, database: Database, reached: DbFacts | None) 
     )
     if not current and _recovered_since(log, db) and (reached is None or _recovered_since(log, reached)):
         # A recovery may raise the revision in the database alone. Without that, the replay would compare other revisions.
-        raise FormatError("it is older than an earlier recovery, which may have changed the database outside the WAL")
+        raise FormatError(
+            _("it is older than an earlier recovery, which may have changed the database outside the WAL")
+        )
     known = log.configuration_at_end
     if strangers := {member.id for member in db.members} - known.voters - known.learners - known.removed:
-        raise FormatError(f"it has the member {hex_id(min(strangers))}, which the WAL does not know")
+        raise FormatError(
+            _("it has the member {member_id}, which the WAL does not know", member_id=hex_id(min(strangers)))
+        )
     return Salvaged(pair, log, db, _lost_keys(unbroken, replace(database, base=base), db, gaps) if lossy else ())
 
 
@@ -315,11 +343,18 @@ def _checked_base(unbroken: UnbrokenLog, database: Database) -> tuple[Base, DbFa
     read = integrity.patched(database.read, base.patches)
     index = bbolt.read_facts(read, size=base.size, attempts=1).consistent_index
     if not log.entries.first - 1 <= index <= log.entries.last:
-        raise FormatError(f"it is at entry {index}, and the WAL has {log.entries.first} to {log.entries.last}")
+        raise FormatError(
+            _(
+                "it is at entry {index}, and the WAL has {first} to {last}",
+                index=index,
+                first=log.entries.first,
+                last=log.entries.last,
+            )
+        )
     checked = check_database(read, base.size, log, unbroken.files, prune=base.kind is BaseKind.DAMAGED)
     if base.kind is BaseKind.DAMAGED:
         if not checked.damage and not checked.tree.dropped:
-            raise FormatError("no page of it is destroyed")
+            raise FormatError(_("no page of it is destroyed"))
         read = integrity.patched(read, checked.tree.patches)
         db = bbolt.read_facts(read, size=base.size, attempts=1)
         at_end = (Gap(checked.tree.last_put, None),) if checked.skipped else ()
@@ -327,20 +362,30 @@ def _checked_base(unbroken: UnbrokenLog, database: Database) -> tuple[Base, DbFa
     if checked.damage:
         raise FormatError(checked.damage)
     if base.kind in (BaseKind.MEMBER, BaseKind.SNAPSHOT) and not _same_history(unbroken, database.log, checked):
-        raise FormatError("it cannot be shown to be of this WAL's history")
+        raise FormatError(_("it cannot be shown to be of this WAL's history"))
     return base, checked.db, ()
 
 
 def _losses(checked: CheckedDatabase) -> str:
     dropped = checked.tree.dropped
     if not dropped:
-        return f"the database is incomplete: {checked.damage}"
-    spans = ", ".join(f"{first} to {last or 'the last'}" for first, last in dropped[:5])
-    more = f" and {len(dropped) - 5} more ranges" if len(dropped) > 5 else ""
-    gaps = f" ({checked.damage})" if checked.damage else ""
-    return (
-        f"the database loses {counted(len(dropped), 'destroyed page')} with changes of revisions {spans}{more}{gaps}; "
-        "the keys changed there will be missing, outdated or undeleted"
+        return _("the database is incomplete: {damage}", damage=checked.damage)
+    spans = joined(
+        ", ",
+        (
+            _("{first} to {last}", first=first, last=last) if last else _("{first} to the last", first=first)
+            for first, last in dropped[:5]
+        ),
+    )
+    more = _(" and {count} more ranges", count=len(dropped) - 5) if len(dropped) > 5 else ""
+    gaps = formatted(" ({})", checked.damage) if checked.damage else ""
+    return _(
+        "the database loses {pages} with changes of revisions {spans}{more}{gaps}; the keys changed there will be "
+        "missing, outdated or undeleted",
+        pages=counted(len(dropped), "destroyed page"),
+        spans=spans,
+        more=more,
+        gaps=gaps,
     )
 
 
@@ -372,10 +417,10 @@ def _with_start(pair: DataPair, unbroken: UnbrokenLog, db: DbFacts) -> tuple[Dat
         with suppress(FormatError):  # the WAL has no record of it, or does not reach back to it
             return _assembled(replace(pair, snap=name), unbroken)
     if any(snap.foreign for snap in snaps):
-        raise FormatError("no .snap file is old enough, and a new one would lack the keys of the v2 store")
+        raise FormatError(_("no .snap file is old enough, and a new one would lack the keys of the v2 store"))
     index, term = db.consistent_index, _term_at(stretch, db.consistent_index)
     if term is None or not db.members:
-        raise FormatError(f"no .snap file is old enough, and none can be made at entry {index}")
+        raise FormatError(_("no .snap file is old enough, and none can be made at entry {index}", index=index))
     state = _conf_state(db)
     records = [(SNAPSHOT, _number(1, index) + _number(2, term) + _field(3, _encoded(state)))]
     if stretch.commit < index:  # etcd ignores a snapshot above the commit, and what was applied is committed
@@ -402,7 +447,7 @@ def _assembled(pair: DataPair, unbroken: UnbrokenLog) -> tuple[DataPair, Log]:
     snaps = [(pair.snap, bytes.fromhex(pair.made_snap) or files.read(pair.snap))] if pair.snap else []
     log = wal.read_log(_contents(files, names, pair.end, bytes.fromhex(pair.appended)), snaps, last=names[-1])
     if log.snap_name != pair.snap or log.last.index != unbroken.log.entries.last:
-        raise FormatError("the WAL does not continue from its .snap file", source=pair.snap)
+        raise FormatError(_("the WAL does not continue from its .snap file"), source=pair.snap)
     return replace(pair, segments=tuple(names)), log
 
 

@@ -17,6 +17,7 @@ from fleetrecover.etcd import protobuf
 from fleetrecover.etcd.crc import crc32c
 from fleetrecover.etcd.membership import Configuration, ConfState, Member, Roster, conf_state, members_from_v2store
 from fleetrecover.etcd.protobuf import BYTES, VARINT
+from fleetrecover.language import _
 
 _NAME = re.compile(r"([0-9a-f]{16})-([0-9a-f]{16})\.snap")
 
@@ -63,9 +64,9 @@ def read_snap(name: str, data: bytes) -> Snap:
     outer = protobuf.message(data, {1: VARINT, 2: BYTES}, source=name)
     checksum, body = protobuf.number(outer, 1), protobuf.content(outer, 2)
     if not body or not checksum:
-        raise FormatError("the snapshot is empty", source=name, offset=0)
+        raise FormatError(_("the snapshot is empty"), source=name, offset=0)
     if crc32c(body) != checksum:
-        raise FormatError("the checksum does not match: the file is damaged", source=name, offset=outer[2].offset)
+        raise FormatError(_("the checksum does not match: the file is damaged"), source=name, offset=outer[2].offset)
     base = outer[2].offset
     inner = protobuf.message(body, {1: BYTES, 2: BYTES}, source=name, base=base)
     meta_base = inner[2].offset if 2 in inner else base
@@ -74,7 +75,7 @@ def read_snap(name: str, data: bytes) -> Snap:
     )
     index, term = protobuf.number(metadata, 2), protobuf.number(metadata, 3)
     if not index:
-        raise FormatError("the snapshot has no index", source=name, offset=meta_base)
+        raise FormatError(_("the snapshot has no index"), source=name, offset=meta_base)
     state = conf_state(
         protobuf.content(metadata, 1), source=name, base=metadata[1].offset if 1 in metadata else meta_base
     )

@@ -8,6 +8,7 @@ from pathlib import Path
 from fleetrecover.errors import FormatError, InputError
 from fleetrecover.etcd import local
 from fleetrecover.etcd.local import Inspection
+from fleetrecover.language import _, formatted
 from fleetrecover.snapshots import archive
 from fleetrecover.util.signals import scratch
 
@@ -23,7 +24,7 @@ def inspect(path: Path, *, full: bool = False) -> Inspection:
             return _unpacked(path, kind, full)
         return _bare(path, full)
     except OSError as error:
-        raise InputError(f"{path}: {error.strerror or error}") from error
+        raise InputError(formatted("{}: {}", path, error.strerror or error)) from error
 
 
 def _bare(path: Path, full: bool) -> Inspection:
@@ -54,8 +55,8 @@ def _unpacked(path: Path, kind: archive.ArchiveKind, full: bool) -> Inspection:
         room = shutil.disk_usage(directory).free - SPARE
         if room <= 0:
             raise InputError(
-                f"{path}: no space in {directory.parent} to unpack it",
-                hint="set TMPDIR to a directory with more free space",
+                _("{path}: no space in {parent} to unpack it", path=path, parent=directory.parent),
+                hint=_("set TMPDIR to a directory with more free space"),
             )
         with path.open("rb") as file, plain.open("xb") as sink:
             archive.unpack(file, sink, path.name, limit=room)

@@ -25,6 +25,7 @@ from fleetrecover.errors import FleetRecoverError, InputError, Refused
 from fleetrecover.facts import RESET, Container, NodeFacts, Survey
 from fleetrecover.flows.observe import effective, planned, settled_survey, with_runs
 from fleetrecover.flows.salvage import with_files_checked
+from fleetrecover.language import _, formatted
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning.conclusion import Conclusion, combine
 from fleetrecover.planning.plan import Plan, RevisionAction
@@ -48,8 +49,8 @@ the result of the check for damage, which earlier files lack.
 """
 MOST = bounds.SAVED_FILE
 """The maximum file size in bytes. A member's log takes about six bytes per entry."""
-AGAIN = "save one: fleetrecover survey --save FILE"
-EARLIER_RELEASE = (
+AGAIN = _("save one: fleetrecover survey --save FILE")
+EARLIER_RELEASE = _(
     "An earlier release saved this survey, so this is that release's plan. For today's plan, save a new survey."
 )
 
@@ -97,7 +98,7 @@ def concluded(saved: SavedSurvey, wish: RecoverOptions) -> tuple[Survey, Conclus
 def catalogue_of(saved: SavedSurvey) -> Catalogue:
     """Return the saved snapshot catalogue. Raises InputError if there is none."""
     if saved.snapshots is None:
-        raise InputError(saved.no_snapshots or "the snapshot list was not saved")
+        raise InputError(saved.no_snapshots or _("the snapshot list was not saved"))
     return saved.snapshots
 
 
@@ -121,7 +122,7 @@ def read(path: Path) -> SavedSurvey:
     try:
         data = read_bytes(path, MOST)
     except OSError as error:
-        raise InputError(f"{path}: {error.strerror}", hint=AGAIN) from error
+        raise InputError(formatted("{}: {}", path, error.strerror), hint=AGAIN) from error
     return parse(data, str(path))
 
 
@@ -130,42 +131,58 @@ def parse(data: bytes, source: str) -> SavedSurvey:
     try:
         document = parse_json(data.decode("utf-8-sig"), parse_constant=_no_number)
     except json.JSONDecodeError as error:
-        where = f"line {error.lineno}, column {error.colno}"
-        raise InputError(f"{source}, {where}: not a saved survey: {error.msg}", hint=AGAIN) from error
+        where = _("line {lineno}, column {colno}", lineno=error.lineno, colno=error.colno)
+        raise InputError(
+            _("{source}, {location}: not a saved survey: {reason}", source=source, location=where, reason=error.msg),
+            hint=AGAIN,
+        ) from error
     except ValueError as error:
-        raise InputError(f"{source}: not a saved survey: {error}", hint=AGAIN) from error
+        raise InputError(_("{source}: not a saved survey: {error}", source=source, error=error), hint=AGAIN) from error
     body = _body(document, source)
     try:
         found: SavedSurvey = decode(body, SavedSurvey, "saved")
     except InputError as error:
-        raise InputError(f"{source}: {error.message}", hint=AGAIN) from error
+        raise InputError(formatted("{}: {}", source, error.message), hint=AGAIN) from error
     names = [host.name for host in found.survey.fleet.hosts]
     if names != [node.name for node in found.survey.nodes] or len(set(names)) != len(names):
-        raise InputError(f"{source}: saved.survey.nodes: expected one node for each host in the inventory", hint=AGAIN)
+        raise InputError(
+            _("{source}: saved.survey.nodes: expected one node for each host in the inventory", source=source),
+            hint=AGAIN,
+        )
     return replace(found, version=document["schema"])
 
 
 def _body(document: Any, source: str) -> Any:
     if not isinstance(document, dict) or document.get("kind") != KIND:
-        raise InputError(f"{source}: not a saved survey: kind is not {KIND!r}", hint=AGAIN)
-    schema, tool = document.get("schema"), str(document.get("tool", "another program"))[:60]
+        raise InputError(_("{source}: not a saved survey: kind is not {kind!r}", source=source, kind=KIND), hint=AGAIN)
+    schema, tool = document.get("schema"), str(document.get("tool", _("another program")))[:60]
     if not isinstance(schema, int) or isinstance(schema, bool) or schema < 1:
-        raise InputError(f"{source}: schema: {str(schema)[:40]!r} is not a valid version", hint=AGAIN)
+        raise InputError(
+            _("{source}: schema: {schema!r} is not a valid version", source=source, schema=str(schema)[:40]), hint=AGAIN
+        )
     if schema > SCHEMA:
         raise InputError(
-            f"{source}: schema: version {schema}, written by {tool}, is too new. fleetrecover {__version__} "
-            f"supports up to {SCHEMA}",
-            hint="read it with a fleetrecover at least as new as the one that wrote it",
+            _(
+                "{source}: schema: version {schema}, written by {tool}, is too new. fleetrecover {version} supports "
+                "up to {other_schema}",
+                source=source,
+                schema=schema,
+                tool=tool,
+                version=__version__,
+                other_schema=SCHEMA,
+            ),
+            hint=_("read it with a fleetrecover at least as new as the one that wrote it"),
         )
     if document.get("digest") != digest(document.get("saved")):
         raise InputError(
-            f"{source}: digest: does not match the contents, so the file was changed or truncated", hint=AGAIN
+            _("{source}: digest: does not match the contents, so the file was changed or truncated", source=source),
+            hint=AGAIN,
         )
     return document["saved"]
 
 
 def _no_number(text: str) -> Any:
-    raise ValueError(f"{text} is not a number")
+    raise ValueError(_("{text} is not a number", text=text))
 
 
 # --- secrets and redaction ---
@@ -206,8 +223,8 @@ def redacted(saved: SavedSurvey) -> tuple[SavedSurvey, Mapping[str, str]]:
     made: SavedSurvey = replace(beside, survey=redact(saved.survey, redactor))
     if outline(made) != changed(outline(saved), redactor):
         raise Refused(
-            "redacting this survey would change its diagnosis; nothing was written",
-            hint="save it without --redact, and share it only with people you trust",
+            _("redacting this survey would change its diagnosis; nothing was written"),
+            hint=_("save it without --redact, and share it only with people you trust"),
         )
     return made, {host.name: redactor(host.name) for host in saved.survey.fleet.hosts}
 

@@ -41,6 +41,7 @@ from fleetrecover.etcd.salvage import (
     visible_damage,
 )
 from fleetrecover.facts import DataCheck, NodeFacts, Problem, Survey
+from fleetrecover.language import _, counted, formatted, joined
 from fleetrecover.model import Host, Transport
 from fleetrecover.remote import look_at
 from fleetrecover.runtime import runtime_of
@@ -51,7 +52,6 @@ from fleetrecover.steps import AssemblePair
 from fleetrecover.survey.reader import METAS, NodeReader, ReadCache, read_remote_db, remote_pages
 from fleetrecover.survey.verify import take_hashes
 from fleetrecover.util.signals import scratch
-from fleetrecover.util.text import counted
 
 SNAPSHOTS = 4
 """How many of the newest snapshots on the hosts are tried as a base."""
@@ -71,7 +71,9 @@ def with_files_checked(survey: Survey, transport: Transport, wish: RecoverOption
     A member that responded earlier in this process was stopped by the fence. It is checked only if it would be the survivor.
     """
     if wish.base is not None and not wish.base.startswith(S3) and not Path(wish.base).is_file():
-        raise InputError(f"--base {wish.base}: there is no such file on this machine", hint="name a snapshot file")
+        raise InputError(
+            _("--base {base}: there is no such file on this machine", base=wish.base), hint=_("name a snapshot file")
+        )
     memory.responded.update(node.name for node in survey.nodes if node.status is not None)
     run = find_open_run(survey)
     if run is not None and any(adopted(node, run.run) for node in survey.nodes):
@@ -109,8 +111,11 @@ def more_than_a_restore(survey: Survey, transport: Transport, path: Path, index:
     for node in examined(survey, transport, RecoverOptions(base=str(path)), ReadCache()).nodes:
         if node.pair is not None and node.log is not None and (node.log.last_write or 0) > index:
             return (
-                f"{node.name}'s WAL has later writes, which this restore discards; `fleetrecover recover` keeps them "
-                "(add --base FILE if the snapshot is not on a host)",
+                _(
+                    "{node}'s WAL has later writes, which this restore discards; `fleetrecover recover` keeps them "
+                    "(add --base FILE if the snapshot is not on a host)",
+                    node=node.name,
+                ),
             )
     return ()
 
@@ -207,7 +212,7 @@ class _MemberFiles:
             assert db is not None
             rows = self.reader.read(commands.intact_rows(file.path, meta, integrity.gapless_above(db), wanted))
             if rows is None:
-                raise FormatError("it did not pass on its host")
+                raise FormatError(_("it did not pass on its host"))
             return integrity.intact_tree(rows, wanted)
 
         try:
@@ -223,7 +228,7 @@ class _MemberFiles:
         if "db" not in self.listed or self.downloaded is not None:
             return self.downloaded
         host, path, copy = self.node.host, self.listed["db"].path, self.directory / "db"
-        for _ in range(_ATTEMPTS):
+        for __ in range(_ATTEMPTS):
             with _reading(host):
                 fetch(host, self.transport, path, self.listed["db"].size + 32 * bounds.MIB, "", copy)
                 [metas] = self.reader.read(probes.ranges(path, [METAS]))
@@ -233,7 +238,7 @@ class _MemberFiles:
                 base = Base(kind, host.name, size=copy.stat().st_size, sha256=sha256_of(copy))
                 self.downloaded = Database(base, snapshot.reader(file), self.node.log)
                 return self.downloaded
-        raise RemoteError(host.name, "etcd keeps writing to its database")
+        raise RemoteError(host.name, _("etcd keeps writing to its database"))
 
 
 _FilesOf = Callable[[NodeFacts], _MemberFiles]
@@ -272,7 +277,7 @@ def _checked(survey: Survey, node: NodeFacts, transport: Transport, files_of: _F
         return node  # its etcd is at work, and only failed to respond
     damage = _visible_damage(node)
     if node.db is not None and (reason := _tree_damage(node, files_of, memory)):
-        damage = "; its ".join(filter(None, (damage, f"database is damaged: {reason}")))
+        damage = joined(_("; its "), filter(None, (damage, _("database is damaged: {reason}", reason=reason))))
         node = replace(node, db=None, db_problem=Problem("corrupt", reason))
     return replace(node, check=DataCheck(damage, _last_words(survey, node, transport))) if damage else node
 
@@ -318,8 +323,8 @@ def _paired(survey: Survey, files: _MemberFiles, node: NodeFacts, wish: RecoverO
     if found is None:
         return replace(node, check=check)
     if found.pair.lossy and not wish.accept_damage:
-        named = [f"the WAL names {counted(len(found.lost), 'affected key')}"] if found.lost else []
-        return replace(node, check=replace(check, last_resort="; ".join([*found.pair.doubts, *named])))
+        named = [_("the WAL names {keys}", keys=counted(len(found.lost), "affected key"))] if found.lost else []
+        return replace(node, check=replace(check, last_resort=joined("; ", [*found.pair.doubts, *named])))
     check = replace(check, lost_keys=tuple(map(_named, found.lost)))
     return replace(
         node, check=check, pair=found.pair, log=found.log, log_problem=None, db=found.db, db_problem=None, received=()
@@ -354,7 +359,7 @@ def _search(
             found = best_pair(files.log_files, files.database(BaseKind.OWN), others, rejected)
         except FormatError as error:
             found, reasons["its WAL"] = None, error.reason
-    return found, tuple(f"{label}: {reason}" for label, reason in reasons.items())
+    return found, tuple(formatted("{}: {}", label, reason) for label, reason in reasons.items())
 
 
 def _bases(
@@ -420,14 +425,23 @@ def assemble(driver: Driver, step: AssemblePair) -> str:
     driver.act(step, commands.begin(step.paths, step.need))
     if base.kind is BaseKind.SNAPSHOT:
         try:
-            with _unpacked(driver.survey, driver.transport, base) as (_, path):
+            with _unpacked(driver.survey, driver.transport, base) as (__, path):
                 driver.push(step, receive, lambda: path.open("rb"))
         except (InputError, OSError) as error:
-            raise CommandFailed(step.node, f"cannot read {base.label}: {error}", exit_code=0) from error
+            raise CommandFailed(
+                step.node, _("cannot read {base}: {error}", base=base.label, error=error), exit_code=0
+            ) from error
     elif base.host == step.node:
         driver.act(step, commands.copy_base(step.paths, posixpath.join(step.source, seed.DATABASE), base.size))
     elif base.host:
         read = seed.send(step.source, [(seed.DATABASE, 0, base.size)])
-        driver.relay(step, base.host, read, receive, f"database from {base.host} to {step.node}", again=True)
+        driver.relay(
+            step,
+            base.host,
+            read,
+            receive,
+            _("database from {host} to {node}", host=base.host, node=step.node),
+            again=True,
+        )
     driver.act(step, commands.assemble(step.paths, step.pair, step.need))
     return base.label

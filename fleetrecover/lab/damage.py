@@ -8,12 +8,13 @@ from fleetrecover.errors import InputError
 from fleetrecover.etcd import bbolt, local, snapshot
 from fleetrecover.etcd.frames import ENTRY, frame_record
 from fleetrecover.etcd.log import Log
+from fleetrecover.language import _
 
 
 def tear_database(member: Path) -> None:
     """Zero the root page of the last transaction, as if only its meta page had reached the disk."""
     if not (member / "snap/db").is_file():
-        raise InputError(f"{member} has no database to tear")
+        raise InputError(_("{member} has no database to tear", member=member))
     with (member / "snap/db").open("r+b") as file:
         meta = bbolt.read_meta(snapshot.reader(file))
         file.seek(meta.root * meta.page_size)
@@ -24,7 +25,7 @@ def tear_wal(member: Path) -> None:
     """Append a record with a wrong checksum, as if only part of an unacknowledged write had reached the disk."""
     log = local.inspect(member).log
     if not isinstance(log, Log):
-        raise InputError(f"{member} has no intact WAL to tear")
+        raise InputError(_("{member} has no intact WAL to tear", member=member))
     with (member / "wal" / log.tail.segment).open("r+b") as file:
         file.seek(log.tail.offset)
         file.write(frame_record(ENTRY, b"\x55" * 600, log.tail.crc))

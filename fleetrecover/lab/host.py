@@ -287,7 +287,9 @@ def wait_for_services(state: LabState, spec: HostSpec) -> None:
         wait_until(lambda: bool(alive()) and greets(spec.address), f"{spec.name}'s sshd", timeout=60)
     kind = kind_of(spec)
     try:
-        wait_until(lambda: kind.answers(alive()), f"{spec.name}'s {spec.runtime}", timeout=90)
+        wait_until(
+            lambda: kind.answers(alive()), _("{spec}'s {runtime}", spec=spec.name, runtime=spec.runtime), timeout=90
+        )
     except LabError as error:
         raise LabError(formatted("{}; {}", error.message, last_lines(kind.log(directory)))) from error
 

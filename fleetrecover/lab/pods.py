@@ -252,7 +252,11 @@ class StaticPod:
             spec.name,
             f"systemctl daemon-reload; systemctl enable {self.engine} kubelet; systemctl start {self.engine}",
         )
-        wait_until(lambda: lab.exec(spec.name, self.asked).returncode == 0, f"{spec.name}'s {self.engine}", timeout=60)
+        wait_until(
+            lambda: lab.exec(spec.name, self.asked).returncode == 0,
+            _("{spec}'s {engine}", spec=spec.name, engine=self.engine),
+            timeout=60,
+        )
 
     def write_engine(self, lab: HostAccess, name: str) -> None:
         """Write the container runtime's configuration and start script."""

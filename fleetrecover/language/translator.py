@@ -35,8 +35,7 @@ class Translator:
             return self._message(text)
         if not text or isinstance(text, Translated):
             return text
-        found = self._catalogue.gettext(text)
-        return found if found != text else _unconverted(text)
+        return self._catalogue.gettext(text)
 
     def _message(self, message: Message) -> str:
         if message.number is not None:
@@ -62,13 +61,6 @@ class Translator:
             padding = " " * (int(width[2]) - cell_len(text))
             return padding + text if width[1] == ">" else text + padding
         return text if isinstance(value, Translated) else placeholder.render(text)
-
-
-def _unconverted(text: str) -> str:
-    """Translate a finished sentence of a module that does not mark its messages yet."""
-    from fleetrecover.language.reader import sentences  # noqa: PLC0415
-
-    return sentences().told(text)
 
 
 def _punctuated(parts: Sequence[str]) -> Sequence[str]:

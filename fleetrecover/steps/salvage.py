@@ -8,6 +8,7 @@ from typing import ClassVar
 from fleetrecover.commands import salvage
 from fleetrecover.commands.shell import quote
 from fleetrecover.etcd.pair import DataPair
+from fleetrecover.language import _
 from fleetrecover.runtime import Runtime
 from fleetrecover.steps.base import Explained, Step
 
@@ -19,7 +20,7 @@ class AssemblePair(Step):
     `source` is the run's `original/` on the host of the base, where that is a member's database. `need` is in bytes.
     """
 
-    words: ClassVar[str] = "assemble a database and the WAL"
+    words: ClassVar[str] = _("assemble a database and the WAL")
     moves: ClassVar[bool] = True
 
     pair: DataPair
@@ -30,13 +31,13 @@ class AssemblePair(Step):
         base = self.pair.base
         commands = (
             salvage.begin(self.paths, self.need).command.display,
-            f"copy {base.label} to {self.paths.at(salvage.SCRATCH)}/member/snap/db",
+            _("copy {base} to {position}/member/snap/db", base=base.label, position=self.paths.at(salvage.SCRATCH)),
             salvage.assemble(self.paths, self.pair, self.need).command.display,
         )
         return Explained(
-            f"assemble a copy from {base.label} and its WAL",
+            _("assemble a copy from {base} and its WAL", base=base.label),
             commands,
-            f"{self.need / 1e6:,.0f} MB and a margin are free",
-            "the database has the SHA-256 of the file that was checked",
-            f"rm -rf {quote(self.paths.at(salvage.PART))} (only a copy)",
+            _("{need:,.0f} MB and a margin are free", need=self.need / 1e6),
+            _("the database has the SHA-256 of the file that was checked"),
+            _("rm -rf {part} (only a copy)", part=quote(self.paths.at(salvage.PART))),
         )

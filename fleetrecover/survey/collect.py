@@ -44,6 +44,7 @@ from fleetrecover.facts import (
     Survey,
     settle,
 )
+from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, ReportingTransport, Result, Transport
 from fleetrecover.remote import look_at
 from fleetrecover.runtime import Listed, across_hosts, runtime_of, starters, wanted_name
@@ -119,7 +120,7 @@ def _take(
 def _told(transport: Transport, names: Sequence[str], most: float) -> AbstractContextManager[None]:
     """Return a context that reports the wait for an election, if the transport can report."""
     if isinstance(transport, ReportingTransport):
-        return transport.pausing(names, "etcd has no leader yet: waiting for an election", most)
+        return transport.pausing(names, _("etcd has no leader yet: waiting for an election"), most)
     return nullcontext()
 
 
@@ -389,7 +390,10 @@ def _second_look(
     own = own_of(fleet, node)
     if own is not None and own.inside:
         # Do not list the default path on the host: whatever is stored there is not this member's data.
-        where = Problem(IN_CONTAINER, f"its data directory {own.inside} is in no mount: it is in the container itself")
+        where = Problem(
+            IN_CONTAINER,
+            _("its data directory {inside} is in no mount: it is in the container itself", inside=own.inside),
+        )
         node = replace(node, log_problem=where, db_problem=where)
         asked = _status_probe(fleet, node)
         return _with_status(fleet, reader, node, asked, reader.batch([asked])[0]) if asked else node
@@ -421,7 +425,11 @@ def _not_allowed(node: NodeFacts, data: DataDir) -> NodeFacts:
 
     problem = Problem(
         FORBIDDEN,
-        f"the login user {data.who} is not root and may not read {data.forbidden}, so the state of the data is unknown",
+        _(
+            "the login user {user} is not root and may not read {forbidden}, so the state of the data is unknown",
+            user=data.who,
+            forbidden=data.forbidden,
+        ),
         permission_advice(data.who, node.name, data.no_engine),
     )
     return replace(node, log_problem=problem, db_problem=problem)
@@ -457,11 +465,11 @@ def _with_status(
     said, problem = reader.attempt(asked, result)
     container = running_container(fleet, node)
     if result.exit_code == NOT_ACCEPTING:
-        problem = Problem(AWAITS_QUORUM, "etcd accepts no client until it has joined a quorum")
+        problem = Problem(AWAITS_QUORUM, _("etcd accepts no client until it has joined a quorum"))
     if said is None or container is None:
         return replace(node, status_problem=problem)
     ctl = runtime_of(fleet, node.host).ctl(container)
-    healthy, why = False, "it has no leader"
+    healthy, why = False, _("it has no leader")
     if said.leader:
         reader.foresee(_live(fleet, reader, node, result))
         [answer] = reader.batch([ctl.health()])
@@ -483,7 +491,7 @@ def _with_status(
     if not healthy:
         return node
     listed, *alarms = reader.batch([ctl.members(), *([] if said.calm else [ctl.alarms()])])
-    members, _ = reader.attempt(ctl.members(), listed)
+    members, __ = reader.attempt(ctl.members(), listed)
     raised = reader.attempt(ctl.alarms(), alarms[0])[0] if alarms else ()
     return replace(node, members=live_members(members) if members is not None else None, alarms=raised)
 
@@ -566,13 +574,13 @@ def _read_files(reader: NodeReader, node: NodeFacts, root: str, files: Sequence[
     log, bad = reader.tried("its WAL", lambda: read_remote_log(reader, files))
     if bad is not None:
         absent = not any(file.path.endswith(".wal") for file in files)
-        bad = Problem("missing", "no WAL there") if absent else Problem("corrupt", bad.message)
+        bad = Problem("missing", _("no WAL there")) if absent else Problem("corrupt", bad.message)
     node = replace(node, log=log, log_problem=bad)
     node = replace(node, received=received(file.path for file in files))
     database = next((file for file in files if file.path == posixpath.join(root, "snap", "db")), None)
     if database is None:
-        return _with_names(reader, replace(node, db_problem=Problem("missing", "no database there")))
-    db, bad = reader.tried("its database", lambda: read_remote_db(reader, database))
+        return _with_names(reader, replace(node, db_problem=Problem("missing", _("no database there"))))
+    db, bad = reader.tried(_("its database"), lambda: read_remote_db(reader, database))
     return _with_names(reader, replace(node, db=db, db_problem=Problem("corrupt", bad.message) if bad else None))
 
 

@@ -12,6 +12,7 @@ from fleetrecover.commands import evidence, probes
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.errors import InputError, RemoteError
 from fleetrecover.facts import RESEED, KeptData, NodeFacts, RunDir, Survey
+from fleetrecover.language import joined
 from fleetrecover.model import Host, Transport
 from fleetrecover.remote import fan_out
 from fleetrecover.survey.reader import NodeReader, never_written, read_last_writes, read_remote_db
@@ -145,4 +146,4 @@ def _read(
                 writes = read_last_writes(reader, database.path)
     except InputError as error:
         problems.append(error.message)
-    return replace(found, problem="; ".join(problems) or None), writes
+    return replace(found, problem=joined("; ", problems) or None), writes

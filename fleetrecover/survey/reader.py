@@ -15,6 +15,7 @@ from fleetrecover.errors import FormatError, OddAnswer
 from fleetrecover.etcd import bbolt
 from fleetrecover.etcd.salvage import Salvaged
 from fleetrecover.facts import NodeFacts, Problem, Survey
+from fleetrecover.language import _
 from fleetrecover.model import Command, Host, Result, Transport
 from fleetrecover.remote import LOOK_POLICY
 from fleetrecover.util.parsing import understood
@@ -79,7 +80,10 @@ class NodeReader:
                 # Never quote truncated output: it is data, not an error, and may hold a container's environment.
                 cut = result.exit_code == TIMED_OUT or result.exit_code > SIGNALLED
                 said = result.error_text or ("" if cut or probe.command.name in DATA else result.text.strip())
-                raise FormatError(f"exit code {result.exit_code}: {said[-300:]}", source=probe.command.name)
+                raise FormatError(
+                    _("exit code {exit_code}: {details}", exit_code=result.exit_code, details=said[-300:]),
+                    source=probe.command.name,
+                )
             return probe.parse(result)
         except FormatError as error:
             raise OddAnswer.of(self.host.name, error, probe.command.name) from error

@@ -14,6 +14,7 @@ from fleetrecover.commands import probes
 from fleetrecover.commands.base import Probe
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import wal
+from fleetrecover.language import _
 from fleetrecover.survey.reader import NodeReader
 
 
@@ -45,7 +46,7 @@ def read_remote_log(reader: NodeReader, files: Sequence[probes.WalFile]) -> wal.
     by_name = {posixpath.basename(file.path): file for file in files}
     segments, snaps = _sizes(by_name)
     if not segments:
-        raise FormatError("there is no WAL", source="member/wal")
+        raise FormatError(_("there is no WAL"), source="member/wal")
 
     def content(names: Sequence[str]) -> Generator[tuple[str, bytes], None, None]:
         """Fetch and yield one file at a time. Only one log is parsed at a time, to bound memory."""
@@ -76,9 +77,20 @@ _READING = threading.Lock()
 def check_log_size(needed: wal.Needed, sizes: Mapping[str, int]) -> None:
     """Raise FormatError, before anything is fetched, for a log that is larger than etcd would ever write."""
     if len(needed.segments) > bounds.LOG_SEGMENTS:
-        raise FormatError(f"{len(needed.segments)} segments, more than {bounds.LOG_SEGMENTS}", source="member/wal")
+        raise FormatError(
+            _(
+                "{count} segments, more than {log_segments}",
+                count=len(needed.segments),
+                log_segments=bounds.LOG_SEGMENTS,
+            ),
+            source="member/wal",
+        )
     if needed.size > bounds.LOG:
-        raise FormatError(f"{needed.size} bytes of WAL, more than {bounds.LOG}", source="member/wal")
+        raise FormatError(
+            _("{size} bytes of WAL, more than {log}", size=needed.size, log=bounds.LOG), source="member/wal"
+        )
     for name in needed.segments:
         if sizes[name] > bounds.SEGMENT:
-            raise FormatError(f"{sizes[name]} bytes, more than {bounds.SEGMENT}", source=name)
+            raise FormatError(
+                _("{sizes} bytes, more than {segment}", sizes=sizes[name], segment=bounds.SEGMENT), source=name
+            )

@@ -59,6 +59,7 @@ def translator() -> Translator:
         (_("{node} is down", node="data"), "data 已停机"),
         (joined(", ", ["n1", "data"]), "n1, data"),
         (_("{node} is new: {reason}", node="n1", reason=DOWN), "n1 is new: n2 已停机"),
+        ("n2 is down", "n2 is down"),
         (Translated("no leader"), "no leader"),
         (joined("; ", []), ""),
         ("", ""),

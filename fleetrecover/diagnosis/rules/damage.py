@@ -12,31 +12,32 @@ from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.suggestions import Rerun, recover_from, suggest
 from fleetrecover.diagnosis.verification import Hashes
 from fleetrecover.facts import DataCheck, NodeFacts, Survey
+from fleetrecover.language import N_, _
 from fleetrecover.language.message import Message, joined
 
 DATA_DAMAGED = FindingType("data-damaged", Severity.ERROR, "{node}'s {damage}", needs_repair=True)
-DATA_DAMAGED_WITH_PANIC = DATA_DAMAGED.variant("{node}'s {damage} (etcd: {panic})")
-BASE_REJECTED = FindingType("base-rejected", Severity.INFO, "{node} cannot be rebuilt from {reason}")
+DATA_DAMAGED_WITH_PANIC = DATA_DAMAGED.variant(N_("{node}'s {damage} (etcd: {panic})"))
+BASE_REJECTED = FindingType("base-rejected", Severity.INFO, N_("{node} cannot be rebuilt from {reason}"))
 DATA_UNCHECKED = FindingType(
     "data-unchecked",
     Severity.WARNING,
-    "{node}'s files could not be checked for damage: {failure}",
-    "the check needs room for a copy of the database in TMPDIR on this machine",
+    N_("{node}'s files could not be checked for damage: {failure}"),
+    N_("the check needs room for a copy of the database in TMPDIR on this machine"),
     degrades=False,
 )
 ALARM_EXPLAINED = FindingType(
     "alarm-explained",
     Severity.WARNING,
-    "the alarm CORRUPT is raised, and {hosts} have the same content",
-    "`{recover}` disarms it once no other member is left",
+    N_("the alarm CORRUPT is raised, and {hosts} have the same content"),
+    N_("`{recover}` disarms it once no other member is left"),
     needs_repair=True,
 )
-ALARM_DECIDED = ALARM_EXPLAINED.variant("the alarm CORRUPT is raised, and --survivor keeps the content of {hosts}")
+ALARM_DECIDED = ALARM_EXPLAINED.variant(N_("the alarm CORRUPT is raised, and --survivor keeps the content of {hosts}"))
 CONTENTS_DIFFER = FindingType(
     "contents-differ",
     Severity.ERROR,
-    "the alarm CORRUPT is raised, and no quorum has the same content: {hashes}",
-    "choose the member whose content to keep, and run `{choose}`. The others are backed up and replaced",
+    N_("the alarm CORRUPT is raised, and no quorum has the same content: {hashes}"),
+    N_("choose the member whose content to keep, and run `{choose}`. The others are backed up and replaced"),
 )
 
 ACCEPT_DAMAGE = Rerun(("recover", "--accept-damage"))
@@ -57,8 +58,12 @@ def _advice(survey: Survey, node: NodeFacts) -> str:
     if node.pair is not None:
         return suggest("its data can be rebuilt from {base} and its WAL", base=node.pair.base.label)
     if node.check.last_resort:
-        template = "`{accept}` keeps what can be read: {loss}. A snapshot may save more: `{base}`"
-        return suggest(template, accept=ACCEPT_DAMAGE, loss=node.check.last_resort, base=WITH_BASE)
+        return suggest(
+            "`{accept}` keeps what can be read: {loss}. A snapshot may save more: `{base}`",
+            accept=ACCEPT_DAMAGE,
+            loss=node.check.last_resort,
+            base=WITH_BASE,
+        )
     if node.log is not None:
         return suggest(
             "its WAL is intact, and a snapshot that it reaches back to saves every write: `{base}`", base=WITH_BASE
@@ -99,14 +104,22 @@ def with_outliers(survey: Survey, hashes: Hashes, survivor: str | None = None) -
             return node
         # hashes are comparable only after the same compaction
         if found and agreed and found[1] == agreed[1]:
-            differs = f"hash {found[0]} at revision {hashes.revision}, not {agreed[0]}"
+            differs = _(
+                "hash {found} at revision {revision}, not {agreed}",
+                found=found[0],
+                revision=hashes.revision,
+                agreed=agreed[0],
+            )
         elif node.name in hashes.behind:
-            differs = f"it lacks revision {hashes.revision}"
+            differs = _("it lacks revision {revision}", revision=hashes.revision)
         elif chosen:
-            return replace(node, check=DataCheck(f"content cannot be compared with that of {chosen}"))
+            return replace(node, check=DataCheck(_("content cannot be compared with that of {chosen}", chosen=chosen)))
         else:
             return node
-        return replace(node, check=DataCheck(f"content differs from that of {', '.join(same)}: {differs}"))
+        return replace(
+            node,
+            check=DataCheck(_("content differs from that of {same}: {differs}", same=", ".join(same), differs=differs)),
+        )
 
     shown = {} if by_quorum else {name: found[0] if found else None for name, found in hashes.found.items()}
     return replace(survey, nodes=tuple(map(marked, survey.nodes)), same_content=frozenset(same), content_hashes=shown)

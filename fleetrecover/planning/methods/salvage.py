@@ -8,6 +8,7 @@ from fleetrecover.cluster.options import AUTO
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.pair import BaseKind
 from fleetrecover.facts import RESEED
+from fleetrecover.language import _
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.methods.reseed_preflight import Refusal, ReseedSpec, join_reasons, seed_size
 from fleetrecover.planning.plan import Method
@@ -17,25 +18,40 @@ from fleetrecover.steps import AssemblePair, Stage, stage
 def salvage_method(ctx: PlanContext, reseed: ReseedSpec | Sequence[Refusal]) -> Method:
     """Return the method for a damaged survivor. Raises Refused unless its pair can be reseeded: a reset copies the damage."""
     survivor, run = ctx.survivor_node, ctx.open_run
-    damaged, pinned = f"{survivor.name}'s {survivor.damage}", run is not None and run.pinned
-    undo = "`fleetrecover undo`, then `fleetrecover recover`"
+    damaged, pinned = _("{node}'s {damage}", node=survivor.name, damage=survivor.damage), run is not None and run.pinned
+    undo = _("`fleetrecover undo`, then `fleetrecover recover`")
     if survivor.pair is None:
         raise Refused(
-            f"{damaged}; nothing was changed", hint=f"repeat the run's --base or --accept-damage; otherwise {undo}"
+            _("{message}; nothing was changed", message=damaged),
+            hint=_("repeat the run's --base or --accept-damage; otherwise {undo}", undo=undo),
         )
     if run is not None and pinned and run.method != RESEED:
-        raise Refused(f"{damaged}, and run {run.run} would reset it as it is; nothing was changed", hint=undo)
+        raise Refused(
+            _("{damaged}, and run {run} would reset it as it is; nothing was changed", damaged=damaged, run=run.run),
+            hint=undo,
+        )
     if ctx.options.method not in (AUTO, RESEED) or ctx.options.work_dir is not None:
         raise Refused(
-            f"{damaged}, and only a reseed can rebuild it; nothing was changed",
-            hint="run `fleetrecover recover` without --method and --work-dir",
+            _("{damaged}, and only a reseed can rebuild it; nothing was changed", damaged=damaged),
+            hint=_("run `fleetrecover recover` without --method and --work-dir"),
         )
     if not isinstance(reseed, ReseedSpec):
         raise Refused(
-            f"{damaged}, and the reseed that would rebuild it is not possible: {join_reasons(reseed)}; nothing was changed",
-            hint="fix that and run the same command again, or see `fleetrecover snapshot list`",
+            _(
+                "{damaged}, and the reseed that would rebuild it is not possible: {reasons}; nothing was changed",
+                damaged=damaged,
+                reasons=join_reasons(reseed),
+            ),
+            hint=_("fix that and run the same command again, or see `fleetrecover snapshot list`"),
         )
-    return Method(RESEED, f"{survivor.name}'s data is rebuilt from {survivor.pair.base.label} and its WAL")
+    return Method(
+        RESEED,
+        _(
+            "{survivor}'s data is rebuilt from {base} and its WAL",
+            survivor=survivor.name,
+            base=survivor.pair.base.label,
+        ),
+    )
 
 
 def assemble_stage(ctx: PlanContext) -> Stage | None:
@@ -46,5 +62,5 @@ def assemble_stage(ctx: PlanContext) -> Stage | None:
     base = survivor.pair.base
     holder = ctx.survey.node(base.host) if base.kind is BaseKind.MEMBER else survivor
     step = AssemblePair(*ctx.where(survivor), survivor.pair, ctx.paths(holder).at("original"), seed_size(survivor))
-    title = f"Rebuild {survivor.name}'s data from {base.label} and its WAL"
+    title = _("Rebuild {survivor}'s data from {base} and its WAL", survivor=survivor.name, base=base.label)
     return stage("salvage", title, [[step]], [survivor.name])
