@@ -14,6 +14,7 @@ from fleetrecover import runtime
 from fleetrecover.cluster.members import ClusterMember, member_name, members_of, own_id, peer_address
 from fleetrecover.commands.evidence import CertificateFiles
 from fleetrecover.facts import KEPT_INFIX, Container, Definition, NodeFacts, Role, Survey, set_aside_by
+from fleetrecover.language import formatted
 from fleetrecover.model import Fleet, Host
 
 TRIAL = "trial-"
@@ -82,7 +83,7 @@ def noun_for(survey: Survey, node: NodeFacts | None = None) -> str:
 
 def called(survey: Survey, node: NodeFacts, container: Container) -> str:
     """Return an instance's name for messages, such as "container etcd"."""
-    return f"{noun_for(survey, node)} {container.name}"
+    return formatted("{} {}", noun_for(survey, node), container.name)
 
 
 def derived(

@@ -181,7 +181,7 @@ class _Walker:
         page, name = self.load(page_id), _("page {page_id}", page_id=page_id)
         is_leaf = page[8] & 0x1F == LEAF
         elements, children = (_leaf(page, name), []) if is_leaf else ([], _branch(page, name))
-        keys = [key for __, key, __ in elements] or [key for key, __ in children]
+        keys = [element[1] for element in elements] or [key for key, __ in children]
         # bbolt copies a page's first key into its branch whenever it writes the page, so a stale page rarely matches
         if (first is not None and keys[:1] != [first]) or (end is not None and keys[-1] >= end):
             raise FormatError(_("{name} holds other keys than its branch says", name=name), source="db")
@@ -266,7 +266,7 @@ class _Rows:
         self.gaps: list[Gap] = []
 
     def add(self, rows: list[_Element]) -> None:
-        if any(len(key) not in (17, 18) or key[8:9] != b"_" for __, key, __ in rows):
+        if any(len(key) not in (17, 18) or key[8:9] != b"_" for _flags, key, _value in rows):
             raise FormatError(_("a key of the bucket `key` is not a revision"), source="db")
         for row in rows:
             __, revision, value = self.last = row

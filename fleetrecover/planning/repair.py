@@ -25,7 +25,7 @@ from fleetrecover.facts import (
     NodeFacts,
     Role,
 )
-from fleetrecover.language import _, ngettext
+from fleetrecover.language import _, joined, ngettext
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.fencing import fence, remove_leftovers
 from fleetrecover.planning.instances import start_own_instance, temporary_instance
@@ -223,7 +223,7 @@ def _postpone_additions(ctx: PlanContext, work: _Work) -> None:
     ]
     if not away:
         return
-    names = ", ".join(member.label for member in away)
+    names = joined(", ", (member.label for member in away))
     for node, member in list(work.growing):
         if member is not None:
             continue

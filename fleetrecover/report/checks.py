@@ -64,7 +64,7 @@ def _print_checked(out: Console, each: Checked) -> None:
     findings = merged(each.findings)
     for found, after in zip_longest(findings, findings[1:]):
         mark, style = _MARK[found.severity]
-        prose(out, found.message, first=f"    {mark} ", then=" " * 9, style=style)
+        prose(out, found.message, first=formatted("    {:4} ", mark), then=" " * 9, style=style)
         if found.advice and found.severity is not Severity.INFO and (after is None or after.advice != found.advice):
             prose(out, found.advice, first=" " * 9 + "→ ", then=" " * 11)
 

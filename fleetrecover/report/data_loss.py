@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.language import _, counted
+from fleetrecover.language import _, counted, joined
 from fleetrecover.survivor.choice import CONDITION, Choice, ProofKind
 from fleetrecover.survivor.loss import LossWindow, loss_window
 
@@ -53,7 +53,7 @@ def _damage(choice: Choice) -> list[str]:
 
 
 def _window(window: LossWindow, choice: Choice) -> list[str]:
-    names, survivor = ", ".join(window.members), choice.survivor
+    names, survivor = joined(", ", window.members), choice.survivor
     lines = [
         _duration(window, names, survivor),
         _("Any writes committed without {survivor} are lost.", survivor=survivor),

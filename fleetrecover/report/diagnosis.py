@@ -13,7 +13,7 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.facts import Survey
-from fleetrecover.language import _, counted, formatted, ngettext, term
+from fleetrecover.language import _, counted, formatted, joined, ngettext, term
 from fleetrecover.language.message import Message, map_fields
 from fleetrecover.planning.conclusion import non_voters, what_next
 from fleetrecover.planning.plan import Plan
@@ -216,7 +216,7 @@ def choice_lines(choice: Choice, remedy: Remedy) -> list[str]:
                 " Writes that only {missing} held, if there are any, are lost with it.",
                 " Writes that only {missing} held, if there are any, are lost with them.",
                 len(choice.missing),
-                missing=", ".join(choice.missing),
+                missing=joined(", ", choice.missing),
             )
     if choice.uncertain:
         lines[-1] += ngettext(

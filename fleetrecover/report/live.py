@@ -134,7 +134,7 @@ def _since(seconds: float, limit: float | None) -> tuple[str, ...]:
 def _bytes(wait: Wait, seconds: float, now: float) -> tuple[str, ...]:
     """Return the forms of a transfer's progress, longest first. `seconds` have passed since its step began."""
     if not wait.whole:
-        return (f"{_size(wait.moved)}, {_duration(seconds)}", _size(wait.moved), "")
+        return (formatted("{}, {}", _size(wait.moved), _duration(seconds)), _size(wait.moved), "")
     done = min(wait.moved, wait.whole)
     of = _("{done} of {total}", done=_size(done), total=_size(wait.whole))
     timed = _("{progress}, {duration} left", progress=of, duration=_duration(seconds_left(wait, now)))
