@@ -47,7 +47,7 @@ class Role(StrEnum):
     QUARANTINE = "quarantine"  # boots a copy of the data without a network; never the real container
     JOINING = "joining"  # runs a joining member until the node's own container takes over
     MEMBER = "member"  # permanently replaces an original that could not be started again
-    TWIN = "twin"  # stands in for an original that is removed when it stops (`--rm`)
+    TWIN = "twin"  # replaces an original that is removed when it stops (`--rm`)
 
 
 _ROLES = {role.value: role for role in Role}

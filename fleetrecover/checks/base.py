@@ -30,7 +30,7 @@ class SnapshotSeen:
 class Observed:
     """The survey, its conclusion, and the facts that only `check` collects.
 
-    `images` maps each host to the ID that it has for each etcd image in the fleet, or to None if it lacks the image.
+    `images` maps each host to the ID that it has for each etcd image on any host, or to None if it lacks the image.
     `snapshots` covers the hosts that could be queried. `snapshots_problem` says why none could be listed, or is "".
     """
 

@@ -42,7 +42,7 @@ def resolved(survey: Survey, wish: RecoverOptions) -> RecoverOptions:
 
 
 def _resolve_one(survey: Survey, word: str, known: Iterable[ClusterMember]) -> str | None:
-    """Return the host or member id that an argument stands for; None if it is unknown."""
+    """Return the host or member id that an argument names; None if it is unknown."""
     under_way = dict(_recorded_meanings(survey, over=False))
     if word in under_way:
         return under_way[word]

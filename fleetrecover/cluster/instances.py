@@ -1,7 +1,7 @@
 """Finds a node's own etcd instance (container, service or pod), its name and its restart policy.
 
 The inventory's name comes first: the host's, else `[etcd] container`. If no instance has it, the running one is used,
-as with Kubespray's etcd1 and etcd2. An instance keeps its name, unless it was clearly set aside by hand (`etcd-old`):
+as with Kubespray's etcd1 and etcd2. An instance keeps its name, unless it was clearly renamed by hand (`etcd-old`):
 that one gets the inventory's name again.
 """
 
@@ -72,12 +72,12 @@ def own_name(survey: Survey, node: NodeFacts) -> str:
 
 
 def named_container(survey: Survey, node: NodeFacts) -> Container | None:
-    """Return the instance that has the proper name now; None while it is set aside."""
+    """Return the instance that has the proper name now; None while it is renamed."""
     return node.named(own_name(survey, node))
 
 
 def noun_for(survey: Survey, node: NodeFacts | None = None) -> str:
-    """Return the word for an etcd instance on the node, or in the fleet: "container", "service" or "pod"."""
+    """Return the word for an etcd instance on the node, or in the cluster: "container", "service" or "pod"."""
     return runtime.runtime_of(survey.fleet, node.host if node is not None else None).hand.noun
 
 
@@ -148,7 +148,7 @@ def _member_name(survey: Survey, node: NodeFacts) -> str:
 def original_restart_policy(node: NodeFacts, container: Container) -> str:
     """Return the restart policy that a container had before a run disabled it.
 
-    A run's record applies while the run is open, while the container is set aside under the run's name, or if it was
+    A run's record applies while the run is open, while the container is renamed with the run's name, or if it was
     when an open run started. Otherwise the current policy is the operator's choice, except for the "no" that an undo
     leaves on members that it does not start.
     """
@@ -189,10 +189,10 @@ def renamed(survey: Survey, node: NodeFacts) -> Container | None:
     own = own_container(survey, node)
     if own is None or not node.healthy or named_container(survey, node) is not None:
         return None
-    # With a second etcd running, it is unknown which one serves.
+    # With a second etcd running, it is unknown which one is the member.
     return own if node.living == (own,) else None
 
 
 def in_place(survey: Survey, node: NodeFacts) -> Container | None:
-    """Return the instance that has the proper name, else the renamed one that serves."""
+    """Return the instance that has the proper name, else the renamed one that is running."""
     return named_container(survey, node) or renamed(survey, node)

@@ -258,7 +258,7 @@ def reset_kept_all_writes(survey: Survey, node: NodeFacts) -> bool:
 def _first_missed_reset(survey: Survey, node: NodeFacts) -> ForkPoint | None:
     """Return the first reset that this member missed. Later resets say nothing about its data.
 
-    A node that took part has the run's directory. One that joined afterwards has a younger WAL, or a log that records
+    A node that took part has the run's directory. One that joined afterwards has a newer WAL, or a log that records
     the reset.
     """
     assert node.log is not None
@@ -361,7 +361,7 @@ def _inherited_by_serving(survey: Survey) -> dict[frozenset[int], Position]:
 class UndoChange:
     """The `revisions` and log `entries` that an undo loses; None if unknown.
 
-    `gains` is the number of revisions by which the data that it puts back is ahead of the current data.
+    `gains` is the number of revisions by which the data that it restores is ahead of the current data.
     """
 
     revisions: int | None

@@ -25,7 +25,7 @@ class RecoverOptions:
     """The operator's options for `recover`. `survivor` is a host; `dead` are hosts or members as they were typed.
 
     `declared_dead.resolved` resolves `dead`. It records each argument that is not a host name, with the host or member
-    id that it stands for, in `meant`, and in `spelt` for use in messages.
+    id that it names, in `meant`, and in `spelt` for use in messages.
 
     `work_dir` is a directory on the survivor that takes the backup if there is no space for a copy. `method` is AUTO,
     RESET or RESEED. With `writable_first`, a reseed starts a quorum before it seeds the other members.

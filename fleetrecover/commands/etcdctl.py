@@ -271,7 +271,7 @@ class Etcdctl:
         return replace(plain, script=script, timeout=as_user.timeout)
 
     def health(self, timeout: float = limits.STATUS, *, insist: bool = False) -> Probe[bool]:
-        """Whether a linearizable read succeeds: quorum stands behind this member."""
+        """Whether a linearizable read succeeds: this member has quorum."""
         asked = self.question("endpoint-health", ["endpoint", "health"], timeout=timeout, json=False)
         read = self.question("endpoint-health", ["get", "health", "--keys-only"], timeout=timeout, json=False)
         script = (  # the second is the read that the first does
@@ -409,7 +409,7 @@ def _says_healthy(result: Result) -> bool:
 
     >>> 'https://10.0.0.1:2379 is healthy: successfully committed proposal: took = 2.1ms'
 
-    3.5 calls a member with an alarm unhealthy, after its linearizable read has succeeded: quorum stands behind it.
+    3.5 calls a member with an alarm unhealthy, after its linearizable read has succeeded: it has quorum.
 
     >>> 'http://127.0.0.1:56491 is unhealthy: failed to commit proposal: Active Alarm(s): NOSPACE'
     """

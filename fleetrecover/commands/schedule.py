@@ -79,7 +79,7 @@ _SCRIPT = (
 # Written by fleetrecover; changes are lost. Takes a snapshot of this node's etcd and keeps the newest ones.
 # What it never does: remove a snapshot unless a new one has just been written and checked and the cluster has quorum;
 # remove a snapshot that it did not write itself; remove the one that it has just written, whatever the clock did; remove
-# any while the cluster has fewer revisions than were saved before: it was emptied, and these are what is left of it.
+# any while the cluster has fewer revisions than were saved before: it was wiped, and these are what is left of it.
 umask 077
 cli=@CLI@; container=@CONTAINER@; every=@EVERY@; keep=@KEEP@; for=@FOR@
 dir=@DIR@; home=@HOME@; inside=@INSIDE@; onhost=@ONHOST@; prefix=@PREFIX@

@@ -127,7 +127,7 @@ halt() {{
   if there "$1"; then systemctl stop -- "$1"; fi
   case $(said "$1" ActiveState) in inactive|failed|'') ;; *) exit {RUNS_ON} ;; esac
   n=0
-  # nobody starts it again: who does has ended with the service
+  # nothing restarts it: its supervisor exited with the service
   while rest=$(left "$1"); [ -n "$rest" ]; do
     [ "$n" -le {limits.STOP_GRACE * 5 + 25} ] || exit {RUNS_ON}
     # shellcheck disable=SC2086  # several numbers
@@ -140,10 +140,10 @@ begin() {{
   systemctl reset-failed -- "$1" 2>/dev/null || true
   verb=start
   [ "$(said "$1" SubState)" != auto-restart ] || verb=restart
-  # it is up for systemd when it serves, which may take the others
+  # systemd counts it as started once it has quorum, which may need the other members
   systemctl "$verb" --no-block -- "$1"
   n=0
-  # one that ends at once is started again, or has failed: whoever waits for it is told by its state
+  # a unit that exits at once is restarted or has failed; the caller reads its state
   until p=$(said "$1" MainPID); [ "${{p:-0}}" != 0 ] || case $(said "$1" SubState) in auto-restart|failed) ;; *) false ;; esac; do
     n=$((n + 1)); [ "$n" -le 100 ] || exit {DOES_NOT_START}
     sleep 0.1
@@ -556,7 +556,7 @@ def remove_trials(keep_root: str) -> Action:
 
 
 def launch(name: str, *, files: dict[str, str], alone: bool, unit: str, shown: str) -> Action:
-    """Create and start an instance. `files` are the files of its record, in which @ID@ stands for its id.
+    """Create and start an instance. `files` are the files of its record, in which @ID@ is replaced by its id.
 
     With `alone` it gets its own temporary unit. `unit` is the unit text for a host that has no unit of that name. The
     file contents reach the node over the script's standard input.

@@ -115,7 +115,7 @@ def cluster_ids(survey: Survey, wish: RecoverOptions) -> dict[int, tuple[str, ..
 
 
 def barriers(survey: Survey, run: RunNamed | None) -> Iterator[Finding]:
-    """Yield the findings that forbid a remedy, although the verdict stands."""
+    """Yield the findings that forbid a remedy, without changing the verdict."""
     if run is not None and run.cluster and run.cluster != survey.fleet.cluster:
         yield _other_name(survey, run)
     yield from authentication(survey)

@@ -54,7 +54,7 @@ class Diagnosis:
 
     @property
     def refusal(self) -> Finding | None:
-        """The finding that forbids the remedy, although the verdict stands."""
+        """The finding that forbids the remedy, without changing the verdict."""
         return forbidding(self.remedy, self.findings)
 
 

@@ -508,7 +508,7 @@ def expectation(survey: Survey, hosts: tuple[str, ...], left_out: dict[str, str]
     for name in hosts:
         node = survey.node(name)
         own = own_container(survey, node)
-        # A container with the force flag is recreated with the fleet's policy, because its own was removed by hand.
+        # A container with the force flag is recreated with the other members' policy, because its own was removed by hand.
         if own is not None and not (own.forced and original_restart_policy(node, own) in ("no", "")):
             policies[name] = original_restart_policy(node, own)
     return Expectation(hosts=hosts, left_out=left_out, proof=proof, policies=policies)

@@ -104,7 +104,7 @@ def database_damage(read: ReadPages, size: int, log: Log | None, files: LogFiles
 def visible_damage(log: Log | str | None, db: DbFacts | str | None, received: Collection[int] = ()) -> str:
     """Return the damage that shows without reading every page; empty if there is none.
 
-    A string stands for a file that is unreadable for that reason, and None for one that is missing. `received` has the
+    A string marks a file that is unreadable for that reason, and None for one that is missing. `received` has the
     indexes of the databases that a leader sent.
     """
     if isinstance(log, str):

@@ -3,7 +3,7 @@
 What has to be changed in the bytes, and no more (found on etcd 3.3.25 to 3.7.1; the format is described in `wal.py`):
 
 - every metadata record, of which each segment has one, becomes {1 own member id, 2 cluster id};
-- each record's checksum goes on from the one before, so all that follow would change with it. A record that says nothing comes
+- each record's checksum continues from the one before, so all that follow would change with it. A record that says nothing comes
   behind the metadata: a HardState of zeros, which the next one takes the place of, with four bytes that nobody reads and after
   which the checksum is what it was. So all between a segment's head and the log's end stays as it is, byte for byte;
 - a torn tail ends the log, as it does for etcd;

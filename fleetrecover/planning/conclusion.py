@@ -1,6 +1,6 @@
 """The conclusion that `recover`, `verify` and `diagnose` share: the verdict, the exit code and the next command.
 
-It combines the diagnosis with the verification of the whole fleet: a fault that either finds decides the verdict. It
+It combines the diagnosis with the verification of all hosts: a fault that either finds decides the verdict. It
 also builds the plan, so that it never suggests a `recover` that would be refused or would do nothing.
 """
 

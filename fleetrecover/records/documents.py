@@ -69,7 +69,7 @@ def log_document(node: NodeFacts) -> dict[str, Any] | None:
     """Return a node's log as JSON; None if it has none or it was not read.
 
     `sound` means that the log was read and the database is not ahead of it. A log with a torn final record is still
-    sound: etcd repairs that, and the record was never acknowledged.
+    intact: etcd repairs that, and the record was never acknowledged.
     """
     log = node.log
     if log is None:

@@ -424,7 +424,7 @@ class ConsoleEvents:
             self._say(formatted("   … {}: {}, {}", escaped(step.node), name, limit))
 
     def step_ends(self, step: Step, outcome: StepResult) -> None:
-        """Print a failure at once, and a stage's line when its last step has ended."""
+        """Print a failure at once, and a stage's line when its last step has finished."""
         with self._lock:
             key, stage = self._keys.pop(id(step), None), self._stage
             counted_in_stage = stage is not None and stage.record(step, outcome)

@@ -68,7 +68,7 @@ class StageProgress:
         return bool(self._failed) or (self._line == self._stage.name != _CLOSING)
 
     def record(self, step: Step, result: StepResult) -> bool:
-        """Count a step that has ended. Return False if it is not a step of this stage."""
+        """Count a step that has finished. Return False if it is not a step of this stage."""
         lane = next((lane for lane in self._stage.lanes if any(each is step for each in lane)), None)
         if lane is None:
             return False

@@ -56,5 +56,5 @@ def advised_by(look: Callable[[], Catalogue], survey: Survey, diagnosis: Diagnos
 
 
 def reachable(fleet: Fleet, survey: Survey) -> Fleet:
-    """Return the fleet without the hosts that were unreachable in the survey, to avoid waiting for them again."""
+    """Return the inventory without the hosts that were unreachable in the survey, to avoid waiting for them again."""
     return replace(fleet, hosts=tuple(node.host for node in survey.nodes if node.reachable))

@@ -124,7 +124,7 @@ def _after(done: Sequence[Any]) -> Iterator[None]:
 
 
 def _one(run: str | None, instead: str | None, option: str) -> str:
-    """Return the named run, or what the option stands for. Raises UsageError unless exactly one is given."""
+    """Return the named run, or the one that the option selects. Raises UsageError unless exactly one is given."""
     if (run is None) == (instead is None):
         raise UsageError(_("name one RUN, or give {option}", option=option), hint=_("`fleetrecover runs` lists them"))
     return run if run is not None else instead or ""

@@ -1,6 +1,6 @@
 """Findings about supervisors that would restart or recreate etcd after we have stopped it.
 
-A supervisor ignores the container's restart policy, and would start etcd on the directory that we have just emptied.
+A supervisor ignores the container's restart policy, and would start etcd on the directory that we have just wiped.
 With the initial cluster state `new`, that bootstraps a new, empty cluster. So every supervisor is reported, and a plan
 that would stop a supervised container is refused. The exception is a systemd unit that we can keep from starting.
 """
@@ -106,7 +106,7 @@ UNIT_STILL_HELD = FindingType(
 
 
 def _left_held(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
-    """Report units that are still kept from starting by a run that has ended or never began."""
+    """Report units that are still kept from starting by a run that has finished or never began."""
     open_runs = {keep.run for keep in node.open_keeps()}
     for starter in node.starters:
         if starter.held_by and starter.held_by not in open_runs:
