@@ -88,7 +88,7 @@ def call(candidate: ElectionCandidate) -> Action:
         # On a busy host the response comes too late, but etcd has still read the message.
         f'case $said in "" | "HTTP/1.1 204 "*) echo {CALLED} ;; *) printf "%s\\n" "$said" | head -n 1 ;; esac',
     ]
-    shown = f"a member's message to {candidate.url}: stand for election now"
+    shown = f"a member's message to {candidate.url}: start an election now"
     if candidate.term != ANY_TERM:
         shown += f", in term {candidate.term}"
     timeout = limits.CALLED * tries / TRIES

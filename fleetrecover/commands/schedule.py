@@ -122,7 +122,7 @@ once() {
   file=$prefix$(date -u +%Y-%m-%dT%H:%M:%SZ)
   tries=0
   while [ -e "$dir/$file" ]; do # an older one has that name: a clock that went back has come to that second again
-    tries=$((tries + 1)); [ "$tries" -le 5 ] || fail "there is a snapshot called $file already: the clock stands still"
+    tries=$((tries + 1)); [ "$tries" -le 5 ] || fail "there is a snapshot called $file already: the clock is not advancing"
     sleep 1; file=$prefix$(date -u +%Y-%m-%dT%H:%M:%SZ)
   done
   ctl --command-timeout=10s get health --keys-only -w fields >"$home/told" 2>"$home/said" \

@@ -564,7 +564,7 @@ def walk_buckets(read: ReadPages, source: str = "db") -> Iterator[tuple[bytes, I
     tree = _Tree(read_meta(read, source), source)
     for flags, name, value in drive(tree.contents(_Bucket(tree.meta.root)), read):
         if not flags & BUCKET_LEAF:
-            raise tree.fail(_("a key stands outside of any bucket"), tree.meta.root * tree.meta.page_size)
+            raise tree.fail(_("a key is outside any bucket"), tree.meta.root * tree.meta.page_size)
         yield name, _contents(tree, read, tree.bucket(value))
 
 

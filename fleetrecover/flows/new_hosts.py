@@ -121,7 +121,7 @@ class DefinitionFinder:
                     noun=noun_for(survey),
                     bad=joined("; ", bad),
                 ),
-                hint=_("copy one here, mend it, and give it as --like FILE"),
+                hint=_("copy one here, fix it, and give it as --like FILE"),
             )
         return None
 

@@ -174,7 +174,7 @@ def add_notes(ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts], b
     else:
         ctx.notes.append(
             _(
-                "this restore was started without a revision bump: it restarts what [kubernetes] restart names on "
+                "this restore was started without a revision bump: it restarts the containers in [kubernetes] restart on "
                 "these hosts; restart every other client that watches, too"
             )
         )

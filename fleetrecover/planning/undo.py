@@ -112,7 +112,7 @@ class UndoPlan:
         if self.lowers_revision and self.stages:
             details.append(
                 _(
-                    "the revision falls again: what [kubernetes] restart names is restarted, except static pods; "
+                    "the revision falls again: the containers in [kubernetes] restart are restarted, except static pods; "
                     "restart those and every other client that watches"
                 )
             )

@@ -28,7 +28,7 @@ _HELP = {
     "fleetrecover_certificate_not_after_seconds": "When the first of the host's certificates expires, seconds since the epoch.",
     "fleetrecover_data_free_bytes": "Free bytes on the filesystem of the host's data.",
     "fleetrecover_data_size_bytes": "Bytes of the host's data.",
-    "fleetrecover_snapshot_newest_timestamp_seconds": "When the host's newest snapshot that is whole was taken.",
+    "fleetrecover_snapshot_newest_timestamp_seconds": "When the host's newest intact snapshot was taken.",
 }
 Labels = tuple[tuple[str, str], ...]
 

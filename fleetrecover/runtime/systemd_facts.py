@@ -297,7 +297,7 @@ def _alone(spec: UnitSpec) -> str:
     lines = [
         "# fleetrecover @ID@",
         "[Unit]",
-        f"Description=a copy of etcd's data in quarantine, of run {spec.run}",
+        f"Description=a copy of etcd's data in isolation, for run {spec.run}",
         "[Service]",
         "Type=simple",
         *([f"User={spec.user}"] if spec.user else []),

@@ -100,5 +100,5 @@ def test_the_only_voter_is_told_when_it_listens(
 
 
 def test_a_term_is_shown_where_one_is_meant() -> None:
-    assert call(MEMBER).command.display.endswith("stand for election now, in term 1000000007")
-    assert call(replace(MEMBER, term=0)).command.display.endswith("stand for election now")
+    assert call(MEMBER).command.display.endswith("start an election now, in term 1000000007")
+    assert call(replace(MEMBER, term=0)).command.display.endswith("start an election now")

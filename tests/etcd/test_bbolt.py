@@ -271,7 +271,7 @@ def test_a_meta_page_is_believed_only_where_all_of_it_can_be(change: dict[str, i
         (True, 10, "H", 65535, "claims 65535 elements, more than fit"),
         (True, 12, "I", 9, "claims 9 overflow pages"),
         # the first element, a bucket: whether it is one, where it begins, the length of its name and of its value
-        (True, 16, "I", 0, "a key stands outside of any bucket"),
+        (True, 16, "I", 0, "a key is outside any bucket"),
         (True, 20, "I", 1 << 20, "an element reaches over the end of its page"),
         (True, 28, "I", 1 << 20, "an element reaches over the end of its page"),
         (True, 28, "I", 15, "a bucket's header is cut off"),

@@ -78,7 +78,7 @@ def up(
         "next:",
         f"  export FLEETRECOVER_INVENTORY={lab.inventory}",
         "  fleetrecover diagnose",
-        _("then break it, and bring it back:"),
+        _("then break it and recover it:"),
         f"  fleetrecover lab break {lab.hosts[-1].name} wipe --name {name}",
         "  fleetrecover recover",
     ):
@@ -93,7 +93,7 @@ def down(
     """Remove a lab, including anything left by an interrupted `up`."""
     for each in rehearsal.Lab.names() if everything else [name]:
         rehearsal.Lab.clear(each)
-        _tell(_("lab {item} is gone", item=each))
+        _tell(_("lab {item} removed", item=each))
 
 
 @app.command()
@@ -164,10 +164,10 @@ def break_(
     what: Annotated[str, typer.Argument(help=told(_("One of: {faults}.", faults=", ".join(FAULTS))))],
     name: Name = "lab",
 ) -> None:
-    """Break a host, or undo that."""
+    """Inject a fault on a host, or clear one."""
     if what not in BREAKAGES:
         raise UsageError(
-            _("unknown failure {subject!r}", subject=what), hint=_("one of: {choices}", choices=", ".join(FAULTS))
+            _("unknown fault {subject!r}", subject=what), hint=_("one of: {choices}", choices=", ".join(FAULTS))
         )
     BREAKAGES[what](rehearsal.Lab.load(name, progress=_tell), host)
     _tell(_("{host}: {subject} done", host=host, subject=what))

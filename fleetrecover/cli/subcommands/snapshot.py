@@ -205,7 +205,7 @@ def unschedule() -> None:
 
 @app.command()
 def status() -> None:
-    """Show each node's schedule and its last result (read only). Exit code 10 where a schedule fails, 12 unknown."""
+    """Show each node's schedule and its last result (read only). Exit code 10: failing. 12: unknown."""
     from fleetrecover.snapshots import schedule as flow
 
     with open_fleet() as (fleet, transport):

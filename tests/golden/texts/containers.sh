@@ -28,7 +28,7 @@ shown: docker update --restart=no c1 >/dev/null
 said=$(docker inspect -f '{{.RestartCount}} {{.State.Status}} {{.Name}}' c1)
 set -- $said
 [ "$1" = 0 ] || sleep 0.3 2>/dev/null || sleep 1
-# unseen: ends what runs of a container though its engine says that it does not
+# unseen: kill processes of a container that its runtime reports as stopped
 [ "$1 $2" = "0 exited" ] || docker stop -t 30 c1 >/dev/null
 unseen docker c1 || :
 [ "${3#/}" = etcd.kept ] || docker rename c1 etcd.kept
@@ -65,7 +65,7 @@ docker unpause c1 >/dev/null
 said=$(docker inspect -f '{{.RestartCount}} {{.State.Status}} {{.Name}}' c1)
 set -- $said
 [ "$1" = 0 ] || sleep 0.3 2>/dev/null || sleep 1
-# unseen: ends what runs of a container though its engine says that it does not
+# unseen: kill processes of a container that its runtime reports as stopped
 [ "$1 $2" = "0 exited" ] || docker stop -t 30 c1 >/dev/null
 unseen docker c1 || :
 [ "${3#/}" = etcd.kept ] || docker rename c1 etcd.kept
@@ -148,7 +148,7 @@ for holder in ${1:-} ${5:-}; do [ "$holder" = c1 ] || exit 68; done
 called=${2:-}
 [ "${called#/}" = etcd ] || docker rename c1 etcd
 docker update --restart=always c1 >/dev/null
-# unseen: ends what runs of a container though its engine says that it does not
+# unseen: kill processes of a container that its runtime reports as stopped
 { docker start c1 >/dev/null || { unseen docker c1 && docker start c1 >/dev/null; }; }
 set -eu
 umask 077
@@ -207,7 +207,7 @@ shown: said=$(docker inspect --type container -f '{{.Id}} {{.HostConfig.RestartP
 its=${said%% *} said=${said#* }
 [ "${said#* }" = r1 ] || exit 68
 case ${said%% *} in no|"") ;; *) docker update --restart=no "$its" >/dev/null ;; esac
-# unseen: ends what runs of a container though its engine says that it does not
+# unseen: kill processes of a container that its runtime reports as stopped
 docker stop -t 30 "$its" >/dev/null
 unseen docker "$its" || :
 docker rm "$its" >/dev/null
@@ -249,7 +249,7 @@ undo: cannot be undone
 
 === restart_container
 restart: at most 90.0 s, 8388608 bytes, exit codes 0
-shown: # unseen: ends what runs of a container though its engine says that it does not
+shown: # unseen: kill processes of a container that its runtime reports as stopped
 { docker restart -t 30 etcd >/dev/null || { unseen docker etcd && docker start etcd >/dev/null; }; }
 set -eu
 umask 077
@@ -304,7 +304,7 @@ undo: -
 
 === start_existing
 start: at most 90.0 s, 8388608 bytes, exit codes 0
-shown: # unseen: ends what runs of a container though its engine says that it does not
+shown: # unseen: kill processes of a container that its runtime reports as stopped
 { docker start etcd >/dev/null || { unseen docker etcd && docker start etcd >/dev/null; }; }
 set -eu
 umask 077
@@ -335,7 +335,7 @@ called=${2:-}
 [ "${called#/}" = etcd ] || docker rename c1 etcd
 docker update --restart=always c1 >/dev/null
 [ "$3" != true ] || docker unpause c1 >/dev/null
-# unseen: ends what runs of a container though its engine says that it does not
+# unseen: kill processes of a container that its runtime reports as stopped
 if [ "$4" = true ]; then docker restart -t 30 c1 >/dev/null; else { docker start c1 >/dev/null || { unseen docker c1 && docker start c1 >/dev/null; }; }; fi
 set -eu
 umask 077
@@ -366,7 +366,7 @@ undo: stop and rename the container again
 
 === stop_container
 stop: at most 90.0 s, 8388608 bytes, exit codes 0
-shown: # unseen: ends what runs of a container though its engine says that it does not
+shown: # unseen: kill processes of a container that its runtime reports as stopped
 docker stop -t 30 etcd >/dev/null
 unseen docker etcd || :
 set -eu

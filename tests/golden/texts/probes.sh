@@ -23,7 +23,7 @@ echo "real=$r"
 case $r in *"
 "*) echo "its path holds a line feed" >&2; exit 1 ;; esac
 me=$(id -u)
-# what every host has is told without a process for each name: a survey starts enough of them
+# report the common tools without starting a process for each
 line() { case $1 in *[!A-Za-z0-9._/=-]*) printf '%s' "$1" | tr '\n\r' '??' ;; *) printf '%s' "$1" ;; esac; }
 sizes() {
   key=$1; shift
@@ -71,7 +71,7 @@ for o in "$r/member/wal"/*.wal; do may "$o"; done
 w=''
 open() { [ ! -e "$1/finished" ] && [ ! -e "$1/undone" ]; }
 ours() { [ -d "$1" ] && [ ! -L "$1" ] && [ "$(stat -c %u "$1")" = "$me" ]; }
-# where a part's WAL lies: only what a run of ours has made
+# the location of a part's WAL, only if a run created it
 aside() {
   to=$(readlink "$1" 2>/dev/null) || return 1
   run=${1%/wal-of-*}; run=${run##*/}
@@ -162,7 +162,7 @@ for root in "$r.fleetrecover" "$r/.fleetrecover"; do
       part=${l##*/wal-of-}
       if [ "$part" = original ]; then echo keptapart=1; wals "$to" keptwal; fi
       total keptwalsize "$to"
-      # an interruption has parted it from its data, which lies in place
+      # an interruption separated it from its data, which is still in place
       if open "$k" && [ -d "$to" ] && [ ! -e "$k/$part/member" ] && [ ! -e "$k/$part/no-member" ]; then
         echo part=parted
         wals "$to" astray
@@ -213,7 +213,7 @@ echo "real=$r"
 case $r in *"
 "*) echo "its path holds a line feed" >&2; exit 1 ;; esac
 me=$(id -u)
-# what every host has is told without a process for each name: a survey starts enough of them
+# report the common tools without starting a process for each
 line() { case $1 in *[!A-Za-z0-9._/=-]*) printf '%s' "$1" | tr '\n\r' '??' ;; *) printf '%s' "$1" ;; esac; }
 sizes() {
   key=$1; shift
@@ -261,7 +261,7 @@ for o in "$r/member/wal"/*.wal; do may "$o"; done
 w=/fast/wal
 open() { [ ! -e "$1/finished" ] && [ ! -e "$1/undone" ]; }
 ours() { [ -d "$1" ] && [ ! -L "$1" ] && [ "$(stat -c %u "$1")" = "$me" ]; }
-# where a part's WAL lies: only what a run of ours has made
+# the location of a part's WAL, only if a run created it
 aside() {
   to=$(readlink "$1" 2>/dev/null) || return 1
   run=${1%/wal-of-*}; run=${run##*/}
@@ -352,7 +352,7 @@ for root in "$r.fleetrecover" "$r/.fleetrecover"; do
       part=${l##*/wal-of-}
       if [ "$part" = original ]; then echo keptapart=1; wals "$to" keptwal; fi
       total keptwalsize "$to"
-      # an interruption has parted it from its data, which lies in place
+      # an interruption separated it from its data, which is still in place
       if open "$k" && [ -d "$to" ] && [ ! -e "$k/$part/member" ] && [ ! -e "$k/$part/no-member" ]; then
         echo part=parted
         wals "$to" astray

@@ -146,7 +146,7 @@ stat -L -c %s /f 2>/dev/null || echo 0
 # Written by fleetrecover; changes are lost. Takes a snapshot of this node's etcd and keeps the newest ones.
 # What it never does: remove a snapshot unless a new one has just been written and checked and the cluster has quorum;
 # remove a snapshot that it did not write itself; remove the one that it has just written, whatever the clock did; remove
-# any while the cluster has fewer revisions than were saved before: it was emptied, and these are what is left of it.
+# any while the cluster has fewer revisions than were saved before: it was wiped, and these are what is left of it.
 umask 077
 cli=docker; container=etcd; every=3600; keep=6; for=86400
 dir=/opt/rke/etcd-snapshots; home=/opt/rke/fleetrecover; inside=/in/x; onhost=/d/x; prefix=fleetrecover-r_
@@ -189,7 +189,7 @@ once() {
   file=$prefix$(date -u +%Y-%m-%dT%H:%M:%SZ)
   tries=0
   while [ -e "$dir/$file" ]; do # an older one has that name: a clock that went back has come to that second again
-    tries=$((tries + 1)); [ "$tries" -le 5 ] || fail "there is a snapshot called $file already: the clock stands still"
+    tries=$((tries + 1)); [ "$tries" -le 5 ] || fail "there is a snapshot called $file already: the clock is not advancing"
     sleep 1; file=$prefix$(date -u +%Y-%m-%dT%H:%M:%SZ)
   done
   ctl --command-timeout=10s get health --keys-only -w fields >"$home/told" 2>"$home/said" \
@@ -248,7 +248,7 @@ esac
 # Written by fleetrecover; changes are lost. Takes a snapshot of this node's etcd and keeps the newest ones.
 # What it never does: remove a snapshot unless a new one has just been written and checked and the cluster has quorum;
 # remove a snapshot that it did not write itself; remove the one that it has just written, whatever the clock did; remove
-# any while the cluster has fewer revisions than were saved before: it was emptied, and these are what is left of it.
+# any while the cluster has fewer revisions than were saved before: it was wiped, and these are what is left of it.
 umask 077
 cli=podman; container=etcd-1; every=60; keep=1; for=0
 dir=/opt/rke/etcd-snapshots; home=/opt/rke/fleetrecover; inside=/in/x; onhost=/d/x; prefix=fleetrecover-r_
@@ -291,7 +291,7 @@ once() {
   file=$prefix$(date -u +%Y-%m-%dT%H:%M:%SZ)
   tries=0
   while [ -e "$dir/$file" ]; do # an older one has that name: a clock that went back has come to that second again
-    tries=$((tries + 1)); [ "$tries" -le 5 ] || fail "there is a snapshot called $file already: the clock stands still"
+    tries=$((tries + 1)); [ "$tries" -le 5 ] || fail "there is a snapshot called $file already: the clock is not advancing"
     sleep 1; file=$prefix$(date -u +%Y-%m-%dT%H:%M:%SZ)
   done
   ctl --command-timeout=10s get health --keys-only -w fields >"$home/told" 2>"$home/said" \
