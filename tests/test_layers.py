@@ -235,3 +235,8 @@ def test_functions_are_short():
         if node.end_lineno - node.lineno >= 50
     }
     assert long == {("fleetrecover.etcd.wal", "segment"), ("fleetrecover.etcd.wal", "finish")}
+
+
+def test_the_mock_kubelet_imports_nothing_of_ours():
+    """It is copied to a lab host and runs there alone."""
+    assert not [node for node in nodes_of("fleetrecover.lab.kubelet", ast.ImportFrom) if "fleetrecover" in node.module]

@@ -23,8 +23,6 @@ from typing import Any
 
 import yaml
 
-from fleetrecover.language import formatted
-
 ALONE = Path("/var/lib/kubelet/alone")
 GRACE = 30.0
 LOOK = 0.2
@@ -73,7 +71,7 @@ def wanted(directory: Path) -> dict[str, dict[str, Any]]:
             manifest = yaml.safe_load(text)
             found[hashlib.md5(f"{file}{text}".encode()).hexdigest()] = manifest | {"metadata": manifest["metadata"]}
         except (OSError, yaml.YAMLError, TypeError, KeyError) as error:
-            print(formatted("{}: {!r}", file, error), flush=True)
+            print(f"{file}: {error!r}", flush=True)
     return found
 
 
