@@ -26,13 +26,16 @@ def english_in(text: str) -> list[str]:
 def test_a_scene_has_the_same_result_and_no_english(name: str) -> None:
     """English appears where an f-string or `str.join` has combined messages: use `formatted` or `joined` there."""
     there = scene(name)
+    problems = [node.problem for node in there.situation().survey.nodes if node.problem]
+    # The simulated hosts report their problems as plain text, where the SSH client would give messages.
+    simulated = [text.partition(": ")[2] or text for each in problems for text in (each.message, each.hint) if text]
     for words in there.typed:
         english, chinese = (
             say(there.situation(), ["--lang", language, *words.split()], width=900) for language in ("en", "zh")
         )
         assert (english.code, english.plan) == (chinese.code, chinese.plan)
         assert sorted(COMMAND.findall(english.text)) == sorted(COMMAND.findall(chinese.text))
-        assert not english_in(chinese.text)
+        assert not [line for line in english_in(chinese.text) if not any(text in line for text in simulated)]
 
 
 @pytest.mark.long
