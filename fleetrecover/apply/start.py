@@ -132,11 +132,13 @@ def start_dependents(driver: Driver, step: s.StartNeighbours) -> str:
     before = {each.name: each for each in driver.read(step.node, probe)}
     driver.sleep(limits.SETTLE)
     after = {each.name: each for each in driver.read(step.node, probe)}
-    ill = [n for n in names if n not in after or not after[n].stayed_since(before.get(n))]
-    if ill:
-        told = describe_instance(driver, step.node, ill[0])
+    unhealthy = [n for n in names if n not in after or not after[n].stayed_since(before.get(n))]
+    if unhealthy:
+        told = describe_instance(driver, step.node, unhealthy[0])
         raise CommandFailed(
-            step.node, _("{unhealthy} did not stay up: {details}", unhealthy=", ".join(ill), details=told), exit_code=1
+            step.node,
+            _("{unhealthy} did not stay up: {details}", unhealthy=", ".join(unhealthy), details=told),
+            exit_code=1,
         )
     return _("{names} running", names=", ".join(names))
 

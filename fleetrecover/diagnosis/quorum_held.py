@@ -47,10 +47,10 @@ def with_quorum(
     if less is not None:
         # Do not advise deleting backups that may hold the missing data.
         found = [less, *(finding for finding in found if finding.code != BACKUPS_REMAIN.code)]
-    ill = list(membership_findings(survey, live, known, wish))
-    ill += [each for each in found if each.severity is not Severity.INFO and type_of(each.code).degrades]
-    ill += returned_findings(survey, wish, known)
-    found += ill
+    degrading = list(membership_findings(survey, live, known, wish))
+    degrading += [each for each in found if each.severity is not Severity.INFO and type_of(each.code).degrades]
+    degrading += returned_findings(survey, wish, known)
+    found += degrading
     if sides:
         return _split_brain(survey, sides, known, found, run)
     stuck = restarted_wal_finding(live)
@@ -65,19 +65,19 @@ def with_quorum(
     undecided = undecided_content(survey)
     if undecided is not None:
         return replace(blocked(undecided, known, None, found, run), verdict=Verdict.DEGRADED)
-    return _with_remedy(survey, wish, known, ill, found, run)
+    return _with_remedy(survey, wish, known, degrading, found, run)
 
 
 def _with_remedy(
     survey: Survey,
     wish: RecoverOptions,
     known: tuple[ClusterMember, ...],
-    ill: list[Finding],
+    degrading: list[Finding],
     found: list[Finding],
     run: ActiveRun | None,
 ) -> Diagnosis:
-    """Choose the remedy for one available cluster. `ill` are those of the findings that make it degraded."""
-    whole = not any(type_of(finding.code).needs_repair and not finding.waits for finding in ill)
+    """Choose the remedy for one available cluster. `degrading` are those of the findings that make it degraded."""
+    whole = not any(type_of(finding.code).needs_repair and not finding.waits for finding in degrading)
     # A new member gets the WAL, so it would never get writes that are only in a database.
     lacking = None if whole else unlogged_finding(survey.healthy)
     if lacking is not None:
@@ -85,7 +85,7 @@ def _with_remedy(
     whole = whole and not _forced(survey, known) and not any(renamed(survey, node) for node in survey.nodes)
     if run is not None:
         found.append(run_finding(run, undoable=can_undo(survey, run.run)))
-    if not ill:
+    if not degrading:
         remedy = Remedy.FINISH if run else Remedy.NONE
         return Diagnosis(Verdict.HEALTHY, remedy, known, ranked(found), open_run=run, why=_healthy(known))
     remedy = Remedy.REPAIR if not whole else Remedy.FINISH if run else Remedy.NONE
@@ -93,7 +93,8 @@ def _with_remedy(
     if vain is not None:
         return replace(blocked(vain, known, None, found, run), verdict=Verdict.DEGRADED)
     why = _(
-        "the cluster has quorum, but {message}", message=joined("; ", (finding.message for finding in ranked(ill)[:3]))
+        "the cluster has quorum, but {message}",
+        message=joined("; ", (finding.message for finding in ranked(degrading)[:3])),
     )
     return Diagnosis(Verdict.DEGRADED, remedy, known, ranked(found), open_run=run, why=why)
 

@@ -181,12 +181,14 @@ def _in_place(survey: Survey) -> CheckResult:
 
 
 def _healthy(survey: Survey, expected: Expectation) -> CheckResult:
-    ill = [name for name in expected.hosts if not survey.node(name).healthy]
-    if ill:
-        away = [name for name in ill if not survey.node(name).accessible]
+    unhealthy = [name for name in expected.hosts if not survey.node(name).healthy]
+    if unhealthy:
+        away = [name for name in unhealthy if not survey.node(name).accessible]
         told = formatted(" ({})", _not_reached(away)) if away else ""
         return CheckResult(
-            "healthy", False, _("no linearizable read on {unhealthy}{details}", unhealthy=", ".join(ill), details=told)
+            "healthy",
+            False,
+            _("no linearizable read on {unhealthy}{details}", unhealthy=", ".join(unhealthy), details=told),
         )
     return CheckResult(
         "healthy", True, _("linearizable read succeeded on {members}", members=counted(len(expected.hosts), "member"))

@@ -291,7 +291,7 @@ def test_a_damaged_page_is_told(inline: bool, at: int | str, form: str, value: i
     with pytest.raises(FormatError, match=said):
         for _, pairs in bbolt.walk_buckets(Recorder(bytes(data))):
             list(pairs)
-    if "outside of any" in said:  # it is no bucket of alarms, then
+    if "outside any" in said:  # it is no bucket of alarms, then
         assert bbolt.read_facts(Recorder(bytes(data))).alarms == ()
         return
     with pytest.raises(FormatError, match=said):
