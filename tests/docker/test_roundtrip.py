@@ -28,6 +28,7 @@ def daemon() -> Iterator[PrivateDockerd]:
         yield running
 
 
+@pytest.mark.slow
 def test_generated_containers_come_back_equal(daemon: PrivateDockerd) -> None:
     info = daemon.api("GET", "/info")
     made = 0

@@ -29,6 +29,7 @@ def with_inventory(tool: Tool, tmp_path: Path, old: str, new: str) -> Tool:
     return replace(tool, inventory=changed)
 
 
+@pytest.mark.slow
 def test_healthy_and_degraded(fleet: Fleet) -> None:
     """A healthy cluster is left alone; a member that is stopped makes it degraded, and is no reason for a reset."""
     lab, tool = fleet(3)

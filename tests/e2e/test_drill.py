@@ -104,6 +104,7 @@ def fab(tool: Tool, *words: str) -> subprocess.CompletedProcess[str]:
     )
 
 
+@pytest.mark.slow
 def test_step_by_step_with_fabric(fleet: Fleet) -> None:
     """Every step by hand, in order; a step that is not its turn is refused and changes nothing. `recover` does the rest."""
     lab, tool = fleet(3)

@@ -63,6 +63,7 @@ def test_fenced_nodes_stay_down_whoever_tries(fleet: Fleet) -> None:
     assert original_containers(lab)["etcd1"] == before["etcd1"]
 
 
+@pytest.mark.slow
 def test_an_etcd_that_its_engine_has_lost_sight_of(fleet: Fleet) -> None:
     """An engine that died in the middle of a start calls stopped what writes to the data, and cannot start it any more."""
     lab, tool = fleet(3, "3.5.30")

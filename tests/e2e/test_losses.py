@@ -82,6 +82,7 @@ def test_a_restore_and_its_undo_name_the_objects_and_support_drops_them(fleet, t
     assert "removed widgets.lab.test in shop: new" in undone.err
 
 
+@pytest.mark.slow
 def test_a_survivor_that_is_behind_names_what_only_a_stopped_member_has(fleet):
     lab, tool = fleet(3, "3.4.23")
     write_before(lab)

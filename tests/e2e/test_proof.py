@@ -55,6 +55,7 @@ def reseeded(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, *, keep:
 
 @pytest.mark.parametrize("bump", [BUMP, pytest.param(0, marks=pytest.mark.slow)])
 @pytest.mark.parametrize("version", VERSIONS)
+@pytest.mark.slow
 def test_a_lease_that_ends_in_quarantine_is_no_write_of_the_survivor(
     fleet: Fleet, version: str, bump: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

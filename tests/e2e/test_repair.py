@@ -72,6 +72,7 @@ def test_a_stopped_member_is_started(fleet: Fleet, version: str) -> None:
 
 
 @pytest.mark.parametrize("version", VERSIONS)
+@pytest.mark.slow
 def test_a_dead_member_is_removed(fleet: Fleet, version: str) -> None:
     lab, tool = fleet(3, version)
     keys = written(lab)

@@ -28,6 +28,7 @@ def ids_of(tool: Tool) -> dict[str, str]:
 
 
 @pytest.mark.parametrize(("nodes", "version"), WORLDS)
+@pytest.mark.slow
 def test_a_majority_lost(fleet: Fleet, nodes: int, version: str) -> None:
     """Every host has all again under its own id, by its own definition, and after a power cut of all; then undo, byte by byte."""
     lab, tool = fleet(nodes, version)

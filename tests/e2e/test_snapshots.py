@@ -139,6 +139,7 @@ def test_clean_knows_what_restores_have_left_behind(fleet: Fleet) -> None:
 
 
 @pytest.mark.parametrize("version", VERSIONS)
+@pytest.mark.slow
 def test_ours_passes_theirs_and_theirs_ours(fleet: Fleet, version: str, tmp_path: Path) -> None:
     """etcd's own tool restores what we took, unzipped; we restore what etcd's own tool took, bare."""
     lab, tool = fleet(3, version)

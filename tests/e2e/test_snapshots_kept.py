@@ -63,6 +63,7 @@ def test_killed_and_undone(fleet: Fleet) -> None:
     assert {host.name: matrix.picture(lab, host.name) for host in lab.hosts} == before
 
 
+@pytest.mark.slow
 def test_interrupted_resumed_and_undone(fleet: Fleet) -> None:
     """Killed, resumed with the same token; finished, undone: all is back, byte for byte."""
     lab, tool, before = kept_still(fleet)

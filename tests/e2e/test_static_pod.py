@@ -82,6 +82,7 @@ def test_the_contract(three: tuple[Lab, Tool]) -> None:
         pytest.param("reset", "3.6.14", marks=pytest.mark.slow),
     ],
 )
+@pytest.mark.slow
 def test_two_disks_of_three_are_lost(three: tuple[Lab, Tool], method: str, version: str) -> None:
     """By kubelets that have never reached their apiserver: whole, nothing lost, no manifest changed; whole again after a power
     cut; and taken back.

@@ -42,6 +42,7 @@ def run_of(lab: Lab) -> str:
     return path.name
 
 
+@pytest.mark.slow
 def test_undo_after_a_whole_recovery(fleet: Fleet) -> None:
     """Inspect output and data are as before, byte by byte; it says what clients lose; a second undo has nothing to do."""
     lab, tool = fleet(3, "3.4.23")

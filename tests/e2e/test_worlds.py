@@ -49,6 +49,7 @@ def one_world(fleet: Fleet, seed: str, hosts: int = 3, runtime: str = "docker") 
 
 @pytest.mark.lab
 @pytest.mark.parametrize("number", [pytest.param(n, marks=pytest.mark.slow if n >= 1 else ()) for n in range(FEW)])
+@pytest.mark.slow
 def test_a_world(fleet: Fleet, number: int) -> None:
     one_world(fleet, seed_of(number))
 

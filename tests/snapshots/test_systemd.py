@@ -66,6 +66,7 @@ def wait(check: Callable[[], bool], what: str, seconds: float = 60) -> None:
 
 
 @pytest.mark.lab
+@pytest.mark.slow
 def test_a_real_systemd_runs_it(tmp_path: Path) -> None:
     """Taken every second, two kept; none removed while none succeeds; on after a reboot; gone when taken away."""
     shared = tmp_path / "shared"
