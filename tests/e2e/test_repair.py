@@ -12,7 +12,7 @@ from tests.e2e.tool import Tool, original_containers
 
 pytestmark = pytest.mark.lab
 
-# `make test` uses 3.5.30, and 3.3.25, which has no learners, where a member is replaced
+# `make test` uses 3.3.25, which has no learners, where a member is replaced
 VERSIONS = (*(pytest.param(each, marks=pytest.mark.slow) for each in ("3.3.25", "3.4.23", "3.6.14", "3.7.1")), "3.5.30")
 REPLACED = ("3.3.25", *(pytest.param(each, marks=pytest.mark.slow) for each in ("3.4.23", "3.6.14", "3.7.1", "3.5.30")))
 

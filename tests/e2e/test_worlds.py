@@ -1,6 +1,6 @@
 """Random worlds on real hosts, brought back by the program's own words alone, none by more than five commands.
 
-`make test` plays three, `make test-all` two hundred; $FLEETRECOVER_WORLDS says which.
+`make test-all` plays two hundred; $FLEETRECOVER_WORLDS says which.
 The lines of `pytest -s` that begin with | are a
 table of them.
 """
