@@ -15,15 +15,15 @@ from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.remote import open_transport
 from tests.e2e.conftest import Fleet
 from tests.e2e.outages import assert_whole, lose_most
-from tests.fakes.counting import Counting, in_series
+from tests.fakes.counting import Counting, in_series, pause
 from tests.fakes.local import Quiet
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1200)]
 
 MOST = 30
-"""Of a reseed. What is asked again until it is so counts once: how often that is, is etcd's affair."""
+"""Round trips of a reseed. A poll counts once, and so does reading a database level by level."""
 FOR_THE_BUMP = 16
-"""Additional round trips of a revision bump: two more boots, and the database's pages read level by level."""
+"""Additional round trips of a revision bump: two more boots, and the patch with its read-back."""
 
 
 @pytest.mark.parametrize("keep", [False, pytest.param(True, marks=pytest.mark.slow)])
@@ -34,7 +34,7 @@ def test_a_reseed(fleet: Fleet, members: int, keep: bool, tmp_path: Path, monkey
     monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path))
     inventory = load_fleet(lab.inventory)
     with in_series(monkeypatch) as row, closing(open_transport(inventory)) as transport:
-        means = RecoverEnvironment(inventory, Counting(transport), Quiet(), lambda *_: None)  # type: ignore[arg-type]
+        means = RecoverEnvironment(inventory, Counting(transport), Quiet(), lambda *_: None, pause)  # type: ignore[arg-type]
         report = recover(means, RecoverOptions(method="reseed", keep_revision=keep))
     assert report.outcome == "recovered"
     waited = [each for each, _ in groupby(row.named)]

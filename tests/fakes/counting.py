@@ -1,12 +1,13 @@
 """Counts how many conversations with nodes follow one upon another: what a distant fleet waits for, whatever the machine's speed.
 
-What one thread asks is in series, and so is what it asks after a `fan_out` with the longest row that was asked in it. A sign
-of life that goes on beside everything is not counted: nobody waits for it.
+A thread's conversations are in series, and a `fan_out` counts as its longest branch. The lock's heartbeat is not counted, because
+nothing waits for it. Of a poll only the last round counts, because the number of rounds depends on how fast etcd is.
 """
 
 from __future__ import annotations
 
 import threading
+import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
@@ -15,6 +16,8 @@ from typing import IO, Any
 
 import pytest
 
+from fleetrecover.apply import waiting
+from fleetrecover.flows import recover
 from fleetrecover.model import Command, Host, Result, Transport
 from fleetrecover.remote import fanout
 
@@ -26,6 +29,7 @@ class Row:
     count: int = 0
     named: tuple[str, ...] = ()
     ended: list[Row] = field(default_factory=list)
+    before_poll: tuple[int, tuple[str, ...]] | None = None
 
 
 @dataclass
@@ -112,6 +116,28 @@ def _merge(*args: Any) -> Any:
     return judge(*args)
 
 
+def _polling(poll: Callable[..., Any]) -> Callable[..., Any]:
+    """Wrap a function that repeats its queries with a `pause` in between."""
+
+    def counted(*args: Any, **named: Any) -> Any:
+        row = _row()
+        row.before_poll = row.count, row.named
+        try:
+            return poll(*args, **named)
+        finally:
+            row.before_poll = None
+
+    return counted
+
+
+def pause(seconds: float) -> None:
+    """Sleep, and take the round of a poll that has just failed out of the count."""
+    row = _row()
+    if row.before_poll is not None:
+        row.count, row.named = row.before_poll
+    time.sleep(seconds)
+
+
 @contextmanager
 def in_series(patch: pytest.MonkeyPatch) -> Iterator[Row]:
     """Count from here on, in this thread; the row has all at the end."""
@@ -119,5 +145,7 @@ def in_series(patch: pytest.MonkeyPatch) -> Iterator[Row]:
         patched.setattr(fanout, "threading", SimpleNamespace(Thread=_Thread))
         patched.setattr(fanout, "_serve", _serve)
         patched.setattr(fanout, "_judge", _merge)
+        patched.setattr(waiting, "wait_until", _polling(waiting.wait_until))
+        patched.setattr(recover._Run, "verify", _polling(recover._Run.verify))
         _mine.row = Row()
         yield _mine.row
