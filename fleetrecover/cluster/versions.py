@@ -38,6 +38,8 @@ _REMOVED_FLAGS = (
     ((3, 7), re.compile(r"experimental-.*")),
 )
 """Removed flags by version, according to `etcd --help` of 3.5.30, 3.6.14 and 3.7.1."""
+_SIGNALLED = (137, 143)
+"""The exit codes of a container that SIGKILL or SIGTERM ended."""
 GATES = "feature-gates"
 GATES_SINCE = (3, 6)
 _GATES_SINCE = {"FastLeaseKeepAlive": (3, 7), "PriorityRequest": (3, 7)}
@@ -66,7 +68,8 @@ def wrong_tags(survey: Survey) -> frozenset[str]:
     """Return the images whose tag is not their etcd version.
 
     A tag is wrong if it is below OLDEST, or if the container has run on data that the tagged version cannot read. A
-    container counts as having run if it was created before the data was last written.
+    container counts as having run if it was created before the data was last written, or if a signal ended it: an etcd
+    that cannot read its data exits by itself.
     """
     wrong = set()
     for node in survey.nodes:
@@ -75,7 +78,8 @@ def wrong_tags(survey: Survey) -> frozenset[str]:
             continue
         tagged, made = image_version(own), seconds(own.created)
         mine = version_numbers(node.db.version, 2) if node.db is not None else ()
-        ran = made is not None and any(sign.mtime > made for sign in node.signs)
+        wrote = made is not None and any(sign.mtime > made for sign in node.signs)
+        ran = wrote or own.exit_code in _SIGNALLED
         if tagged and (tagged < OLDEST or (ran and tagged < mine)):
             wrong.add(own.image)
     return frozenset(wrong)

@@ -379,6 +379,14 @@ def test_a_tag_is_wrong_that_says_less_than_what_its_container_wrote(tag: str, d
     assert bool(wrong_tags(survey(ran))) is wrong
 
 
+@pytest.mark.parametrize(("exit_code", "wrong"), [(137, True), (143, True), (1, False), (2, False)])
+def test_a_container_that_had_to_be_killed_could_read_its_data(exit_code: int, wrong: bool) -> None:
+    """An etcd that cannot read its data exits by itself. File times may be older than the container after a copy."""
+    own = container("exited", image="someone/etcd:3.2.0", exit_code=exit_code)
+    copied = node(1, db=of_version("3.5.0"), containers=(own,), signs=(LastWrite("db", 0),))
+    assert bool(wrong_tags(survey(copied))) is wrong
+
+
 def test_no_flag_is_called_unknown_to_a_version_that_nobody_knows() -> None:
     assert unknown_flags(commanded("3.6.14", "--feature-gates=LeaseCheckpoint=true"), ()) == ()
 
