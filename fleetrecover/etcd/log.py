@@ -193,6 +193,14 @@ class Log:
         return self.snapshot.index <= first and self.entries.first <= self.snapshot.index + 1
 
     @property
+    def is_restored(self) -> bool:
+        """Whether `snapshot restore` wrote the WAL, so that the database has keys that no entry put there.
+
+        It records a snapshot of the initial members in term 1. A new cluster is past that term once it has a leader.
+        """
+        return any(record.term == 1 and record.index for record in self.snapshot_records)
+
+    @property
     def expelled(self) -> frozenset[int]:
         """The voters that the entries show as removed without a vote, by `--force-new-cluster` or a reseed."""
         return frozenset(change.member_id for change in self.voter_changes if change.forced)

@@ -115,7 +115,8 @@ def visible_damage(log: Log | str | None, db: DbFacts | str | None, received: Co
     if isinstance(db, str):
         return _("database is damaged: {reason}", reason=db)
     if db is None:
-        return _("database is missing") if log.snapshot.index else ""  # else etcd rebuilds it from entry 1
+        rebuilds_itself = not log.snapshot.index and not log.is_restored  # etcd replays the WAL from entry 1
+        return "" if rebuilds_itself else _("database is missing")
     if db.consistent_index < log.snapshot.index and log.snapshot.index not in received:
         return _(
             "database is at entry {consistent_index}, behind its .snap file at {index}",
@@ -293,6 +294,9 @@ def _paired(unbroken: UnbrokenLog, database: Database, reached: DbFacts | None) 
         base, db, gaps = _checked_base(unbroken, database)
     elif stretch.entries.first != 1:
         raise FormatError(_("the WAL does not begin at entry 1"))
+    elif stretch.is_restored:
+        # test_the_wal_of_a_restored_cluster_is_not_replayed_on_an_empty_database
+        raise FormatError(_("the cluster was restored from a snapshot, whose keys are not in the WAL"))
     revision = reached.revision if reached is not None and base.kind is not BaseKind.DAMAGED else 0
     if revision > db.revision + stretch.entries.last - db.consistent_index:
         raise FormatError(_("the WAL has too few entries to bring it to revision {revision}", revision=revision))

@@ -8,6 +8,7 @@ import os
 import random
 import shutil
 import signal
+import subprocess
 import tracemalloc
 from base64 import b64decode
 from collections import Counter
@@ -291,6 +292,38 @@ def test_nothing_is_made_of_a_purged_wal_alone(pasts, hosts, version):
     hosts.add(pasts(version), damage.database_deleted)
     node = hosts.examine(accept_damage=True)
     assert (node.damage, node.pair, node.check.last_resort) == ("database is missing", None, "")
+
+
+def restored_and_written_to(member, past):
+    """`snapshot restore` writes a WAL that begins at entry 1, beside a database that already has keys."""
+    shutil.rmtree(member.parent)
+    with Cluster(past.version, member.parent.parent, flags=damage.FLAGS) as cluster:
+        [node] = cluster.nodes
+        node.data = member.parent
+        tool = binaries.find(past.version, "etcdutl" if past.version >= "3.6" else "etcdctl")
+        identity = [f"--name={node.name}", f"--initial-cluster={node.name}={node.peer}"]
+        argv = [tool, "snapshot", "restore", past.backup, f"--data-dir={node.data}", *identity]
+        subprocess.run(
+            [*argv, f"--initial-advertise-peer-urls={node.peer}"],
+            env={"ETCDCTL_API": "3"},
+            check=True,
+            capture_output=True,
+        )
+        cluster.start_all()
+        damage.Client(cluster).write(2000, 3, "after")
+
+
+def snaps_deleted(member, _past):
+    for snap in member.glob("snap/*.snap"):
+        snap.unlink()
+
+
+@pytest.mark.parametrize("version", [*BOTH, *OTHERS])
+@pytest.mark.parametrize("more", [(), (snaps_deleted,)])
+def test_the_wal_of_a_restored_cluster_is_not_replayed_on_an_empty_database(pasts, hosts, version, more):
+    hosts.add(pasts(version, aged=False), restored_and_written_to, damage.database_deleted, *more)
+    node = hosts.examine(accept_damage=True)
+    assert node.damage and node.pair is None
 
 
 def started_without_wal(member, past):
