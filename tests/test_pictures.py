@@ -1,28 +1,36 @@
-"""The README's pictures say what the program says now, of the real run whose survey and journal are kept beside them."""
+"""The README's pictures are those of the recorded screens, and the screens fit a terminal of 80 x 24."""
 
 from __future__ import annotations
 
 import re
+from pathlib import Path
 from xml.etree import ElementTree
 
 import pytest
+from rich.cells import cell_len
 
-from tests.pictures import DRAWN, LANGUAGES, ROOT, drawn, pictures, run_id
+from tests.pictures import DRAWN, LANGUAGES, PICTURES, drawn, screen
+from tests.pictures.outage import COLUMNS, ROWS
 
 
-@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("ending", LANGUAGES)
-@pytest.mark.parametrize("name", pictures())
-def test_a_picture_is_what_a_terminal_shows_today(name: str, ending: str) -> None:
+@pytest.mark.parametrize("name", PICTURES)
+def test_a_picture_shows_its_screen(name: str, ending: str) -> None:
     now = drawn(name, ending)
-    assert (DRAWN / f"{name}{ending}.svg").read_text(encoding="utf-8") == now, "draw it anew: python -m tests.pictures"
+    assert (DRAWN / f"{name}{ending}.svg").read_text(encoding="utf-8") == now, "redraw it: python -m tests.pictures"
     text = "".join(ElementTree.fromstring(now).itertext())
     assert ("etcd1" in text, "http://" in text, "https://" in text) == (True, False, False)
 
 
-def test_the_readmes_show_them_all_and_the_run_that_they_are_of() -> None:
+@pytest.mark.parametrize("ending", LANGUAGES)
+@pytest.mark.parametrize("name", PICTURES)
+def test_a_screen_fits_from_its_headline_to_the_next_shell_prompt(name: str, ending: str) -> None:
+    _querying, *lines = screen(name + ending).plain.splitlines()
+    assert len(lines) < ROWS
+    assert max(map(cell_len, lines)) <= COLUMNS
+
+
+def test_the_readmes_show_the_pictures() -> None:
     for ending in LANGUAGES:
-        text = (ROOT / f"README{ending}.md").read_text(encoding="utf-8")
-        shown = re.findall(r"!\[[^\]]+\]\(docs/pictures/([^)]+)\.svg\)", text)
-        assert shown == [f"{name}{ending}" for name in pictures()]
-        assert f"fleetrecover report {run_id()[-4:]}" in text
+        text = (Path(__file__).parents[1] / f"README{ending}.md").read_text(encoding="utf-8")
+        assert re.findall(r"!\[[^\]]+\]\(docs/pictures/([^)]+)\.svg\)", text) == [name + ending for name in PICTURES]

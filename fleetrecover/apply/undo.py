@@ -41,8 +41,8 @@ def give_head_start(driver: Driver, node: str, name: str) -> None:
 
     try:
         wait(driver, told, what=_("etcd on {node} to respond", node=node), timeout=limits.HEAD_START, host=node)
-    except RemoteError as error:
-        driver.events.note(_("{error}; starting the others anyway", error=error.message))
+    except RemoteError:
+        driver.events.note(_("{node} was started but does not respond (expected without a quorum)", node=node))
 
 
 def restart_dependents(driver: Driver, step: s.StartStopped) -> str:

@@ -29,4 +29,4 @@ def rest(others: Collection[Check]) -> Check:
             )
         return found
 
-    return Check("cluster", _("the cluster itself"), find)
+    return Check("cluster", _("cluster health"), find)

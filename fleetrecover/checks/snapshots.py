@@ -81,4 +81,4 @@ def find(observed: Observed) -> Iterator[Finding]:
         yield SNAPSHOT_OLD.on(None, name=newest.name, host=newest.node, hours=age / 3600)
 
 
-CHECK = Check("snapshots", _("a snapshot to fall back on"), find, CODES)
+CHECK = Check("snapshots", _("a recent snapshot"), find, CODES)

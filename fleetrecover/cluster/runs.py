@@ -211,7 +211,7 @@ def find_run(survey: Survey, wanted: str) -> str:
         problems = joined("; ", (node.problem.message for node in survey.nodes if node.problem))
         raise Undetermined(
             _("no node can be reached: {problems}; nothing was changed", problems=problems),
-            hint=_("`fleetrecover diagnose` says more"),
+            hint=_("`fleetrecover diagnose` shows details"),
         )
     runs = [run for run in runs_of(survey) if wanted != LAST or (run.manifests and not run.undone_anywhere)]
     return match_run(wanted, {run.id for run in runs}, where=NODES)

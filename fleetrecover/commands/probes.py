@@ -657,7 +657,7 @@ def _unpack(path: str, result: Result) -> bytes:
     if encoding == "gzip":
         body = unzipped(body, end, path)
     if len(body) != end:
-        raise FormatError(_("{count} bytes came, {end} were announced", count=len(body), end=end), source=path)
+        raise FormatError(_("received {count} bytes, expected {end}", count=len(body), end=end), source=path)
     return body
 
 
@@ -673,7 +673,7 @@ def ranges(path: str, wanted: Sequence[tuple[int, int]]) -> Probe[list[bytes]]:
         if len(rows) != len(wanted):
             raise FormatError(
                 _(
-                    "{rows_count} pieces came, {wanted_count} were asked for",
+                    "received {rows_count} ranges, expected {wanted_count}",
                     rows_count=len(rows),
                     wanted_count=len(wanted),
                 ),

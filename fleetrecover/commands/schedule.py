@@ -362,7 +362,7 @@ def _status(text: str) -> ScheduleStatus:
             return whole(found.get(key) or "0")
         except ValueError as error:
             raise FormatError(
-                _("{key}={found!r} is no number", key=key, found=found[key]), source="schedule"
+                _("{key}={found!r} is not a number", key=key, found=found[key]), source="schedule"
             ) from error
 
     return ScheduleStatus(

@@ -67,7 +67,7 @@ def contents(root: str, read: Sequence[Range], hashed: Sequence[Range]) -> Probe
         said = result.text.splitlines()
         if len(said) != len(read) + len(hashed):
             raise FormatError(
-                _("{count} lines came of {read_count}", count=len(said), read_count=len(read) + len(hashed)),
+                _("received {count} lines, expected {read_count}", count=len(said), read_count=len(read) + len(hashed)),
                 source=root,
             )
         return *map(bytes.fromhex, said[: len(read)]), *said[len(read) :]
@@ -141,7 +141,7 @@ def bundle(paths: RunPaths, part: str) -> str:
 def receive(paths: RunPaths, part: str, size: int, *, packed: bool = False) -> Action:
     """Store `size` bytes from `send` in one file. The content is verified after it is split into etcd's files."""
     file = quote(bundle(paths, part))
-    came = f'size=$(stat -c %s {file}); [ "$size" = {size} ] || {{ echo "$size of {size} bytes came" >&2; exit {DIFFERS}; }}'
+    came = f'size=$(stat -c %s {file}); [ "$size" = {size} ] || {{ echo "received $size of {size} bytes" >&2; exit {DIFFERS}; }}'
     return Action.of(
         "seed-receive",
         [f"{'gzip -d' if packed else 'cat'} > {file}", came],

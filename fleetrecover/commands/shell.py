@@ -81,12 +81,12 @@ def _refuse(text: str) -> None:
     if not text.isascii() and re.search("[\ud800-\udfff]", text):
         raise InputError(
             _("half of a surrogate pair cannot be put on a shell's command line: {text!r}", text=text),
-            hint=_("look where this value comes from: no name, path or setting that was read as UTF-8 holds one"),
+            hint=_("check where this value comes from: valid UTF-8 never contains one"),
         )
     if "\0" in text:
         raise InputError(
             _("a NUL byte cannot be put on a shell's command line: {text!r}", text=text),
-            hint=_("look where this value comes from: a name, path or setting never holds a NUL byte"),
+            hint=_("check where this value comes from: a name, path or setting cannot contain a NUL byte"),
         )
 
 

@@ -165,7 +165,7 @@ def digest(path: str, size: int, *, checksum: bool = True) -> Probe[Digest]:
     def parse(result: Result) -> Digest:
         lines = (result.text + "\n").splitlines()
         if not lines or len(lines[0]) != 64:
-            raise FormatError(_("no hash came: {error_text}", error_text=result.error_text[-200:]), source=path)
+            raise FormatError(_("received no hash: {error_text}", error_text=result.error_text[-200:]), source=path)
         return Digest(lines[0].strip(), lines[1].strip() if len(lines) > 1 else "")
 
     return Probe(Command("snapshot-digest", script, timeout=limits.for_bytes(size)), parse)
@@ -274,7 +274,7 @@ def receive(path: str, size: int, sha256: str) -> Action:
         ),
         f"part={part}; trap 'rm -f \"$part\"' EXIT",
         f"cat > {part}",
-        f'[ "$(stat -c %s {part})" = {size} ] || {{ echo "$(stat -c %s {part}) of {size} bytes came" >&2; exit {DIFFERS}; }}',
+        f'[ "$(stat -c %s {part})" = {size} ] || {{ echo "received $(stat -c %s {part}) of {size} bytes" >&2; exit {DIFFERS}; }}',
         SYNC.format(part),
         f'[ "$(sha < {part})" = {sha256} ] || exit {DIFFERS}',
         f"mv {part} {quote(path)}",

@@ -131,12 +131,7 @@ def _with_nobody(
 def _why_lost(voters: int, run: ActiveRun | None) -> str:
     if run is not None and run.kind == Remedy.REPAIR:
         return _("quorum was lost during the repair by run {run}", run=run.run)
-    return ngettext(
-        "no member has a leader, and its only voter is accounted for",
-        "no member has a leader, and all {count} voters are accounted for",
-        voters,
-        count=voters,
-    )
+    return ngettext("its only voter has no leader", "none of {count} voters has a leader", voters, count=voters)
 
 
 def _with_choice(

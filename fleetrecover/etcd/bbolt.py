@@ -174,7 +174,7 @@ def parse_meta(data: bytes, *, source: str, offset: int) -> MetaPage:
     if fnv64a(data[_HEADER.size : _HEADER.size + _META.size - 8]) != checksum:
         raise FormatError(_("the meta page's checksum does not match"), source=source, offset=offset)
     if page_size not in PAGE_SIZES or not 2 <= root < high_water or high_water * page_size > 1 << 62:
-        raise FormatError(_("the meta page's numbers make no sense"), source=source, offset=offset)
+        raise FormatError(_("the meta page has invalid values"), source=source, offset=offset)
     return MetaPage(page_size, root, high_water, txid)
 
 
@@ -243,7 +243,7 @@ class _Tree:
             self.loaded += (1 + overflow) * size
             pages.append(_Page(data, offset, flags & 0x1F, count))
         if self.loaded > self.meta.high_water * size:
-            raise self.fail(_("pages are part of each other"), pages[0].offset)
+            raise self.fail(_("pages overlap"), pages[0].offset)
         while most is not None and sum(length for __, length in more) > most:
             left_out = more.pop(0)[0] - size
             pages = [page for page in pages if page.offset != left_out]
@@ -266,7 +266,7 @@ class _Tree:
             raise self.fail(_("page {page_id} is cut off by the end of the file", page_id=page_id), offset)
         own, flags, count, overflow = _HEADER.unpack_from(data)
         if own != page_id:
-            raise self.fail(_("page {page_id} says that it is page {own}", page_id=page_id, own=own), offset)
+            raise self.fail(_("page {page_id} identifies itself as page {own}", page_id=page_id, own=own), offset)
         if flags & 0x1F not in (BRANCH, LEAF):
             raise self.fail(
                 _(
@@ -345,7 +345,7 @@ class _Tree:
             if total > MAX_NODE:
                 raise self.fail(_("a bucket of more than {max_node} bytes that should be small", max_node=MAX_NODE), 0)
             if len(set(below)) != len(below) or seen.intersection(below):
-                raise self.fail(_("pages refer to each other in a circle"), bucket.root * self.meta.page_size)
+                raise self.fail(_("the page references form a cycle"), bucket.root * self.meta.page_size)
             ids = below
         return found
 
@@ -404,7 +404,7 @@ class _Tree:
             batch = ids[start : start + _BATCH]
             for page_id in batch:
                 if page_id in seen:
-                    raise self.fail(_("pages refer to each other in a circle"), page_id * self.meta.page_size)
+                    raise self.fail(_("the page references form a cycle"), page_id * self.meta.page_size)
                 seen.add(page_id)
             for page in drive(self.load(batch), read):
                 if page.flags == BRANCH:
@@ -426,7 +426,7 @@ def drive(plan: Plan[T], read: ReadPages) -> T:
             if len(parts) != len(wanted):
                 raise FormatError(
                     _(
-                        "{wanted_count} ranges were asked for, {parts_count} came back",
+                        "received {parts_count} ranges, expected {wanted_count}",
                         wanted_count=len(wanted),
                         parts_count=len(parts),
                     )

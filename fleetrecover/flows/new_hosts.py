@@ -116,8 +116,8 @@ class DefinitionFinder:
         if bad:
             raise Refused(
                 _(
-                    "no node has an etcd {noun}, and what runs have kept of one will not do: {bad}; nothing was "
-                    "changed",
+                    "no node has an etcd {noun}, and the definitions saved by earlier runs are unusable: {bad}; "
+                    "nothing was changed",
                     noun=noun_for(survey),
                     bad=joined("; ", bad),
                 ),

@@ -153,7 +153,6 @@ def carry_out(flow: Flow[P, R], means: Environment) -> R:
         # The nodes can change until they are locked, so the confirmed plan is checked against a survey taken under the
         # lock.
         if not (just_seen() and held.at_once):
-            means.events.note(_("re-checking nodes"))
             fresh = flow.look(agreed)
         if isinstance(fresh, NothingToDo):
             return fresh.result

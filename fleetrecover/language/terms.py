@@ -16,7 +16,7 @@ CODES = (
     # outcomes of a run
     *(N_("recovered"), N_("repaired"), N_("restored"), N_("interrupted"), N_("refused"), N_("undone"), N_("cleaned")),
     # states of a snapshot, and effects on a Kubernetes object
-    *(N_("whole"), N_("damaged"), N_("unreadable"), N_("removed"), N_("reverted")),
+    *(N_("damaged"), N_("unreadable"), N_("removed"), N_("reverted")),
     # names and results of checks
     *(N_("members"), N_("ok"), N_("unknown")),
 )

@@ -82,21 +82,27 @@ def non_voters(survey: Survey) -> tuple[str, ...]:
     return tuple(node.name for node in survey.nodes if node.name not in voters) if known else ()
 
 
+def blocking_cause(diagnosis: Diagnosis) -> Finding | None:
+    """Return the finding that blocks a recovery. A degraded cluster that only waits for the operator has none."""
+    cause = diagnosis.cause
+    blocked = diagnosis.remedy is Remedy.BLOCKED and diagnosis.verdict is not Verdict.DEGRADED
+    return cause if cause is not None and (blocked or cause.code == REFUSED) else None
+
+
+def blocked_by(cause: Finding) -> str:
+    """Return the statement that a finding blocks the recovery."""
+    return _("Recovery is blocked: {cause}", cause=cause.message)
+
+
 def what_next(diagnosis: Diagnosis, missing: tuple[str, ...], hosts: int) -> str:
     """Return the sentence that says what to type next."""
-    cause = diagnosis.cause
-    if cause is not None and cause.code == REFUSED:
-        told = _("`recover` would refuse: {cause}", cause=cause.message)
+    if (cause := blocking_cause(diagnosis)) is not None:
+        told = blocked_by(cause)
         return formatted("{} → {}", told, cause.advice) if cause.advice else formatted("{}.", told)
-    if cause is not None and diagnosis.verdict is Verdict.DEGRADED:
-        return _("The cluster is available, but needs your action: {advice}.", advice=cause.advice)
+    if diagnosis.cause is not None and diagnosis.verdict is Verdict.DEGRADED:
+        return _("The cluster is available, but needs your action: {advice}.", advice=diagnosis.cause.advice)
     if diagnosis.remedy is Remedy.BLOCKED:
-        first = cause is not None and cause.advice
-        return (
-            _("Recovery is blocked. Start with the first → above.")
-            if first
-            else _("Recovery is blocked. See the findings above.")
-        )
+        return _("Recovery is blocked. See the findings above.")
     verbs = {
         Remedy.RESET: _by_method(diagnosis),
         Remedy.START: _("will start the members that have their data, with no reset"),

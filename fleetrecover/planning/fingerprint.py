@@ -62,7 +62,10 @@ def _first_order(plan: Plan) -> list[s.Step]:
 
 
 def basis(survey: Survey, plan: Plan) -> Basis:
-    """Return the facts and steps that a confirmation of this plan covers."""
+    """Return the facts and steps that a confirmation of this plan covers.
+
+    The English keys are hashed into saved plans, so they must never be reworded.
+    """
     found: dict[tuple[str, str], object] = {
         ("", _("the cluster")): plan.cluster,
         ("", _("the way")): _remedy_key(plan.remedy),

@@ -168,9 +168,7 @@ def _needs_patch(job: RestoreJob, targets: Sequence[NodeFacts]) -> bool:
 def add_notes(ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts], bump: int, members: set[str]) -> None:
     """Add what the operator should know before confirming."""
     if bump:
-        ctx.notes.append(
-            _("the revision is bumped by {bump} and older revisions are compacted, so that watches restart", bump=bump)
-        )
+        ctx.notes.append(_("the revision is raised by {bump:,}, so that watchers list again", bump=bump))
     else:
         ctx.notes.append(
             _(

@@ -112,8 +112,8 @@ class UndoPlan:
         if self.lowers_revision and self.stages:
             details.append(
                 _(
-                    "the revision falls again: the containers in [kubernetes] restart are restarted, except static pods; "
-                    "restart those and every other client that watches"
+                    "the revision goes back down. Restart every client that watches, including static pods. The "
+                    "containers listed under [kubernetes] restart are restarted for you"
                 )
             )
         works = self.finished and self.serving

@@ -11,7 +11,7 @@ LOOK = _("`fleetrecover diagnose` says what to do")
 _BY_CHECK: Mapping[str, str] = {
     "members": _("`fleetrecover recover` adds the missing members; `fleetrecover diagnose` shows details"),
     "healthy": _("`fleetrecover diagnose` shows the cause; `fleetrecover recover` repairs what it can"),
-    "same content": _("`fleetrecover verify` once more"),
+    "same content": _("run `fleetrecover verify` again"),
     "revision": _("stop writing to the cluster; `fleetrecover diagnose` shows which side has more data"),
     "no force flag": _("`fleetrecover recover` removes the flag"),
     "restart policies": _("`fleetrecover recover` restores them"),

@@ -19,7 +19,11 @@ from fleetrecover.report.fit import Cut, fitting
 from fleetrecover.report.outcomes import MARKS
 from fleetrecover.report.tables import Column, Row, print_table, prose
 
-_MARK = {Severity.ERROR: ("BAD ", "red"), Severity.WARNING: ("BAD ", "yellow"), Severity.INFO: (_("note"), "")}
+_MARK = {
+    Severity.ERROR: (_("error"), "red"),
+    Severity.WARNING: (_("warning"), "yellow"),
+    Severity.INFO: (_("note"), ""),
+}
 
 
 def print_check(out: Console, report: CheckReport, *, whole: bool = False) -> None:
@@ -64,9 +68,9 @@ def _print_checked(out: Console, each: Checked) -> None:
     findings = merged(each.findings)
     for found, after in zip_longest(findings, findings[1:]):
         mark, style = _MARK[found.severity]
-        prose(out, found.message, first=formatted("    {:4} ", mark), then=" " * 9, style=style)
+        prose(out, found.message, first=formatted("  {:7} ", mark), then=" " * 10, style=style)
         if found.advice and found.severity is not Severity.INFO and (after is None or after.advice != found.advice):
-            prose(out, found.advice, first=" " * 9 + "→ ", then=" " * 11)
+            prose(out, found.advice, first=" " * 10 + "→ ", then=" " * 12)
 
 
 def summary(report: CheckReport) -> str:

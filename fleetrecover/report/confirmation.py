@@ -23,6 +23,8 @@ from fleetrecover.util.run_names import short_id
 
 NAMED = 3
 """The maximum number of names listed. For more, only the count is shown."""
+_PRELIMINARY = ("open", "prepare", "quorum")
+"""The stages that only record, check or wait."""
 
 
 def print_summary(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
@@ -47,6 +49,7 @@ def consequences(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> list[tuple
         *((label, [text]) for label, text in prompt_rows(plan.lost_objects)),
         *([("Revision", [revision_summary(plan.revision)])] if plan.revision is not None else []),
         (_("Downtime"), [_downtime(survey, plan)]),
+        *_salvage(survey, plan),
         (_("Changes"), [_changes(plan)]),
         *(
             (_("Left out"), [formatted("{}: {}", name, why.removeprefix(f"{name}: "))])
@@ -74,15 +77,26 @@ def _goal(plan: Plan) -> str:
     )
 
 
+def _salvage(survey: Survey, plan: Plan) -> list[tuple[str, list[str]]]:
+    pair = survey.node(plan.survivor).pair if plan.survivor is not None else None
+    if pair is None:
+        return []
+    text = _("{survivor}'s data is rebuilt from {base} and its WAL", survivor=plan.survivor, base=pair.base.label)
+    return [(_("Salvage"), [text])]
+
+
 def _changes(plan: Plan) -> str:
     if plan.method is None or plan.resumed:
-        return joined("; ", (stage.title for stage in (*plan.stages, *([plan.closing] if plan.closing else []))))
+        changing = [stage for stage in plan.stages if stage.name not in _PRELIMINARY]
+        return joined("; ", (stage.title for stage in changing or (*plan.stages, *filter(None, [plan.closing]))))
     if plan.method.name == RESEED:
         return _("stop etcd, back up its data, install the data of {survivor}, start etcd", survivor=plan.survivor)
     return _("stop etcd, back up its data, reset a copy on {survivor}, start etcd", survivor=plan.survivor)
 
 
 def _rollback(plan: Plan) -> str:
+    if not plan.undoable and plan.remedy is Remedy.REPAIR:
+        return _("not possible (the data of a replaced member is backed up)")
     if not plan.undoable:
         return _("not possible once there is a quorum (no data is deleted)")
     return _("`fleetrecover undo {run}` (discards writes made after the recovery)", run=short_id(plan.run))
@@ -112,7 +126,7 @@ def restore_word(survey: Survey, plan: RestorePlan) -> tuple[tuple[str, str], ..
     lost = _("all writes after revision {revision}", revision=chosen.revision)
     return (
         (
-            _("Restored"),
+            _("Snapshot"),
             _(
                 "{chosen} from {source}, revision {revision}, on {targets}",
                 chosen=chosen.name,
@@ -123,10 +137,14 @@ def restore_word(survey: Survey, plan: RestorePlan) -> tuple[tuple[str, str], ..
         ),
         (
             _("Data loss"),
-            lost + (_(": {revisions} at least", revisions=counted(behind, "revision")) if behind > 0 else ""),
+            lost + (_(" (at least {revisions})", revisions=counted(behind, "revision")) if behind > 0 else ""),
         ),
         *prompt_rows(plan.lost_objects),
         (_("Downtime"), _downtime(survey, plan)),
+        (
+            _("Rollback"),
+            _("`fleetrecover undo {run}` (discards writes made after the restore)", run=short_id(plan.run)),
+        ),
     )
 
 

@@ -20,7 +20,7 @@ from fleetrecover.diagnosis.verification import Verification
 from fleetrecover.facts import Certificate, NodeFacts, Survey
 from fleetrecover.language import Translated, _, counted, formatted, joined, padded, term
 from fleetrecover.model import Fleet
-from fleetrecover.planning.conclusion import Conclusion, non_voters, what_next
+from fleetrecover.planning.conclusion import Conclusion, blocked_by, blocking_cause, non_voters, what_next
 from fleetrecover.planning.plan import Plan
 from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.report.advice import advice_for, without_recover
@@ -28,7 +28,7 @@ from fleetrecover.report.data_loss import after_recovery
 from fleetrecover.report.fit import Cut, fitting
 from fleetrecover.report.losses import print_all, print_objects
 from fleetrecover.report.outcomes import MARKS, check_mark, outcome_name, shortfall
-from fleetrecover.report.overview import UNREACHABLE, print_labelled
+from fleetrecover.report.overview import UNREACHABLE, print_labelled, reason_for_verdict
 from fleetrecover.report.progress import StageProgress
 from fleetrecover.report.revision import revision_details, revision_warning
 from fleetrecover.report.tables import Column, Row, print_table, prose
@@ -44,7 +44,7 @@ _COLUMNS = (
     Column(_("node")),
     Column(_("container"), 1),
     Column("etcd", 1),
-    Column(_("log: term, index (commit)"), 2),
+    Column(_("WAL: term, index (commit)"), 2),
     Column("revision", 2),
     Column(_("data"), 3, droppable=True),
 )
@@ -197,7 +197,18 @@ def print_nothing_to_do(out: Console, survey: Survey, diagnosis: Diagnosis) -> N
     """Print why there is no plan, and what is left for the operator if the cluster is not healthy."""
     prose(out, _("Nothing to do: {reason}.", reason=diagnosis.why), then="  ")
     if diagnosis.verdict is not Verdict.HEALTHY:
-        prose(out, what_next(diagnosis, non_voters(survey), len(survey.nodes)), then="  ")
+        print_next(out, diagnosis, what_next(diagnosis, non_voters(survey), len(survey.nodes)))
+
+
+def print_next(out: Console, diagnosis: Diagnosis, text: str) -> None:
+    """Print `text`, which says what to type next. The advice for a blocked recovery gets a line of its own."""
+    cause = blocking_cause(diagnosis)
+    if cause is None:
+        prose(out, text, then="  ")
+        return
+    prose(out, blocked_by(cause), then="  ", style="bold")
+    if cause.advice:
+        prose(out, cause.advice, first="  → ", then=" " * 4)
 
 
 def print_stage_title(out: Console, part: Stage) -> None:
@@ -223,7 +234,7 @@ def print_steps(out: Console, title: str, steps: Sequence[Step], fleet: Fleet) -
 def print_stages(
     out: Console, stages: Sequence[Stage], *, steps: bool = True, commands_of: Fleet | None = None
 ) -> None:
-    """Print one line per stage, or only the titles without `steps`. With `commands_of`, add each step's commands."""
+    """Print one line per stage, with its hosts if `steps` is set. With `commands_of`, add each step's commands."""
     for number, part in enumerate(stages, 1):
         if steps:
             print_stage(out, part, f" {number}. ")
@@ -243,21 +254,11 @@ def _print_commands(out: Console, steps: Sequence[Step], fleet: Fleet) -> None:
 
 
 def print_stage(out: Console, part: Stage, first: str) -> None:
-    """Print a stage on one line, grouping the nodes that run the same steps."""
-    lanes: dict[tuple[str, ...], list[str]] = {}
-    for lane in part.lanes:
-        for name in dict.fromkeys(step.node for step in lane):
-            verbs = tuple(dict.fromkeys(name_of(step) for step in lane if step.node == name))
-            lanes.setdefault(verbs, []).append(name)
-    told = joined(
-        "; ",
-        (
-            ", ".join(dict.fromkeys(names))
-            + ("" if [part.title.lower()] == [*verbs] else formatted(": {}", joined(" → ", verbs)))
-            for verbs, names in lanes.items()
-        ),
-    )
-    prose(out, formatted("{}: {}", part.title, told), first=first, then=" " * (len(first) + 2))
+    """Print a stage's title, and the hosts that it runs on unless the title names them all."""
+    hosts = sorted({step.node for step in part.steps})
+    named = set(hosts) <= set(part.title.replace(",", " ").split())
+    text = part.title if named else formatted("{} ({})", part.title, ", ".join(hosts))
+    prose(out, text, first=first, then=" " * (len(first) + 2))
 
 
 def print_judgement(out: Console, judgement: Verification, *, brief: bool = False, recovers: bool = True) -> None:
@@ -266,12 +267,13 @@ def print_judgement(out: Console, judgement: Verification, *, brief: bool = Fals
 
     `recover` is suggested only if `recovers` says that it has something to do.
     """
+    given = set()
     for check in judgement.checks:
         if not (brief and check.ok):
-            cure = (
-                "" if check.ok else check.cure or (advice_for(check.name) if recovers else without_recover(check.name))
-            )
-            _print_check(out, MARKS[check.status], check.name, check.detail, cure)
+            usual = advice_for(check.name) if recovers else without_recover(check.name)
+            cure = "" if check.ok else check.cure or (usual if check.status == "failed" else "")
+            _print_check(out, MARKS[check.status], check.name, check.detail, "" if cure in given else cure)
+            given.add(cure)
     for status in (_("unknown"), _("ok")) if brief else ():
         if names := [term(check.name) for check in judgement.checks if check.ok and check.status == status]:
             prose(out, joined(", ", names), first=formatted("{:>7} ", term(status)), then=" " * 8)
@@ -283,8 +285,9 @@ def print_verified(out: Console, told: Conclusion, *, whole: bool = False) -> No
 
     def show(to: Console, cut: Cut) -> None:
         print_judgement(to, told.judgement, brief=cut.nodes, recovers=recovers)
-        prose(to, formatted("{}: {}", term(told.verdict.value), told.diagnosis.why))
-        prose(to, told.next)
+        reason = reason_for_verdict(told.diagnosis)
+        prose(to, term(told.verdict.value) + (formatted(": {}", reason) if reason else ""))
+        print_next(to, told.diagnosis, told.next)
 
     fitting(out, show, iter(()) if whole else iter((Cut(nodes=True),)))
 
@@ -313,30 +316,36 @@ def print_report(out: Console, report: RecoveryReport, *, whole: bool = False) -
         )
         return
     if report.judgement is not None:
-        _print_verification(out, report.judgement, whole=whole)
+        print_verification(out, report.judgement, whole=whole)
     out.print()
     prose(out, _result(report), then="  ", style="bold")
-    if whole and report.seconds_to_writable is not None:
-        out.print(
-            _(
-                "Writable after {seconds_to_writable} s, complete after {seconds} s.",
-                seconds_to_writable=report.seconds_to_writable,
-                seconds=report.seconds_to_whole,
-            )
-        )
+    if whole:
+        print_times(out, report.seconds_to_writable, report.seconds_to_whole)
     for line in after_recovery(report.survivor if report.remedy is Remedy.RESET else None):
         prose(out, line, then="  ")
     if warning := revision_warning(report.revision):
         prose(out, warning, then="  ", style="bold yellow")
-    run = short_id(report.run)
-    prose(out, padded(_("Report:"), 17) + f"`fleetrecover report {run} --html report.html`", then=" " * 17)
-    if report.outcome == "recovered" and report.keeps:
-        prose(out, padded(_("Delete backups:"), 17) + f"`fleetrecover clean {run}`", then=" " * 17)
+    print_follow_up(out, report.run, backups=report.outcome == "recovered" and bool(report.keeps))
     if report.next:
         prose(out, report.next, then="  ", style="bold yellow")
 
 
-def _print_verification(out: Console, verification: Verification, *, whole: bool) -> None:
+def print_times(out: Console, writable: float | None, complete: float | None) -> None:
+    """Print how many seconds a run took until the cluster accepted writes, and until it ended."""
+    if writable is not None:
+        out.print(_("Writable after {writable} s, complete after {complete} s.", writable=writable, complete=complete))
+
+
+def print_follow_up(out: Console, run: str, *, backups: bool) -> None:
+    """Print the commands for after a run: its report, and with `backups` their deletion."""
+    short = short_id(run)
+    prose(out, padded(_("Report:"), 17) + f"`fleetrecover report {short} --html report.html`", then=" " * 17)
+    if backups:
+        prose(out, padded(_("Delete backups:"), 17) + f"`fleetrecover clean {short}`", then=" " * 17)
+
+
+def print_verification(out: Console, verification: Verification, *, whole: bool) -> None:
+    """Print how many checks passed, and the others. `whole` lists every check."""
     passed = [check for check in verification.checks if check.status == "ok"]
     prose(
         out,
@@ -472,7 +481,7 @@ def print_story(out: Console, story: Timeline) -> None:
 
 
 def _print_session(out: Console, session: Session) -> None:
-    command = session.command or _("(no beginning)")
+    command = session.command or _("(start not recorded)")
     out.print(
         _(
             "\n[bold]{command}[/], {begun} to {ended}",
@@ -492,7 +501,7 @@ def _print_session(out: Console, session: Session) -> None:
         if choice:
             prose(out, _("survivor: {name}: {reason}", name=choice.get("name"), reason=choice.get("why")), first="  ")
             read = _(
-                "{logs_read} of {logs_needed} logs needed",
+                "readable WALs: {logs_read}, needed: {logs_needed}",
                 logs_read=choice.get("logs_read"),
                 logs_needed=choice.get("logs_needed"),
             )

@@ -12,13 +12,21 @@ from fleetrecover.language import _, counted, joined
 from fleetrecover.survivor.choice import CONDITION, Choice, ProofKind
 from fleetrecover.survivor.loss import LossWindow, loss_window
 
+WINDOW = "may-be-missing"
+"""The code of the findings that `data_loss` sums up."""
+
+
+def rests_on_survivor(diagnosis: Diagnosis) -> bool:
+    """Return whether the cluster would be rebuilt from one member's data: now, or once the recovery is not blocked."""
+    return diagnosis.remedy is Remedy.RESET or any(finding.code == WINDOW for finding in diagnosis.findings)
+
 
 def data_loss(survey: Survey, diagnosis: Diagnosis) -> list[str]:
     """Return the result first, then one sentence for each fact behind it."""
     choice = diagnosis.choice
     if survey.content_hashes and (replaced := [node for node in survey.healthy if node.damage]):
         return [_("yes (you chose the survivor)"), *_other_content(survey, replaced)]
-    if diagnosis.remedy is not Remedy.RESET or choice is None:
+    if choice is None or not rests_on_survivor(diagnosis):
         return [_("none")]
     chosen = (
         [_("--survivor {survivor} discards {loses}.", survivor=choice.survivor, loses=choice.loses)]
@@ -62,7 +70,7 @@ def _window(window: LossWindow, choice: Choice) -> list[str]:
         elections = counted(window.failed_elections, "failed election")
         lines.append(
             _(
-                "{survivor} logged {elections} after its last write, so the window may be longer.",
+                "The window may be longer: {survivor} logged {elections}.",
                 survivor=survivor,
                 elections=elections,
             )
@@ -76,20 +84,20 @@ def _duration(window: LossWindow, names: str, survivor: str) -> str:
     time = datetime.fromtimestamp(window.last_write, UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
     if window.seconds is None:
         return _(
-            "It is not known how long {names} ran after the last write of {survivor} ({time}).",
+            "{names} ran for an unknown time after {survivor}'s last write ({time}).",
             names=names,
             survivor=survivor,
             time=time,
         )
     if window.seconds <= 0:
         return _(
-            "{names} stopped no later than the last write of {survivor} ({time}).",
+            "{names} stopped no later than {survivor}'s last write ({time}).",
             names=names,
             survivor=survivor,
             time=time,
         )
     return _(
-        "{names} ran for up to {seconds:,} s after the last write of {survivor} ({time}).",
+        "{names} ran for up to {seconds:,} s after {survivor}'s last write ({time}).",
         names=names,
         seconds=max(1, round(window.seconds)),
         survivor=survivor,
@@ -103,5 +111,5 @@ def after_recovery(choice: Choice | None) -> Sequence[str]:
         return ()
     return (
         *_damage(choice),
-        _("Writes that never reached {survivor} are missing, if there were any.", survivor=choice.survivor),
+        _("Any writes that never reached {survivor} are lost.", survivor=choice.survivor),
     )

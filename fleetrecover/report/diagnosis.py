@@ -10,17 +10,26 @@ from itertools import zip_longest
 from rich.console import Console
 
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.diagnosis.finding import Finding, Severity
+from fleetrecover.diagnosis.finding import Finding, Severity, type_of
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.diagnosis.rules.instances import CRASH_LOOP
 from fleetrecover.facts import Survey
 from fleetrecover.language import _, counted, formatted, joined, ngettext, term
 from fleetrecover.language.message import Message, map_fields
-from fleetrecover.planning.conclusion import non_voters, what_next
+from fleetrecover.planning.conclusion import blocking_cause, non_voters, what_next
 from fleetrecover.planning.plan import Plan
 from fleetrecover.report.confirmation import print_summary
-from fleetrecover.report.console import print_plan, print_survey
+from fleetrecover.report.console import print_next, print_plan, print_survey
+from fleetrecover.report.data_loss import WINDOW
 from fleetrecover.report.fit import WHOLE, Cut, fitting, left_out, of_findings
-from fleetrecover.report.overview import COLOURS, print_choice, print_hosts, print_verdict, shows_choice
+from fleetrecover.report.overview import (
+    COLOURS,
+    print_choice,
+    print_hosts,
+    print_verdict,
+    reason_for_verdict,
+    shows_choice,
+)
 from fleetrecover.report.tables import prose
 from fleetrecover.survivor.choice import CONDITION, Choice, ProofKind
 
@@ -49,7 +58,7 @@ def print_diagnosis(
             print_choice(to, survey, diagnosis)
             _print_findings(to, diagnosis, findings, cut, formatted("{}{} -v", again, diagnosis.options))
         to.print()
-        prose(to, _next(survey, diagnosis, findings), then="  ")
+        print_next(to, diagnosis, what_next(diagnosis, non_voters(survey), len(survey.nodes)))
 
     def cuts() -> Iterator[Cut]:
         yield from (fewer := [*of_findings(findings, WHOLE)])
@@ -58,22 +67,15 @@ def print_diagnosis(
     fitting(out, show, iter(()) if whole else cuts())
 
 
-def _next(survey: Survey, diagnosis: Diagnosis, findings: Sequence[Finding]) -> str:
-    """Return the next command, without repeating advice that a finding has given."""
-    text = what_next(diagnosis, non_voters(survey), len(survey.nodes))
-    shown = {finding.advice for finding in [*findings, *_cause(diagnosis)] if finding.advice}
-    repeated = next((advice for advice in shown if text.endswith(f" → {advice}")), None)
-    return text if repeated is None else text.removesuffix(formatted(" → {}", repeated)) + _(" (see above)")
-
-
 def print_judged(out: Console, survey: Survey, diagnosis: Diagnosis, findings: Sequence[Finding], cut: Cut) -> None:
     """Print the diagnosis in full: every column, the reasons for the survivor, and the findings."""
     if not cut.nodes:
         print_survey(out, survey, full=False, narrow=cut.columns)
         out.print()
+    reason = reason_for_verdict(diagnosis)
     prose(
         out,
-        formatted("{}: {}", term(diagnosis.verdict.value), diagnosis.why),
+        term(diagnosis.verdict.value) + (formatted(": {}", reason) if reason else ""),
         then="  ",
         style=f"bold {COLOURS[diagnosis.verdict]}",
     )
@@ -86,7 +88,7 @@ def print_judged(out: Console, survey: Survey, diagnosis: Diagnosis, findings: S
 
 
 def _print_cause(out: Console, diagnosis: Diagnosis) -> None:
-    for cause in _cause(diagnosis):
+    for cause in _cause(diagnosis) if blocking_cause(diagnosis) is None else ():
         prose(out, cause.advice, first="  → ", then=" " * 4)
 
 
@@ -105,15 +107,21 @@ def _print_findings(out: Console, diagnosis: Diagnosis, findings: Sequence[Findi
 
 
 def _beside_data_loss(diagnosis: Diagnosis) -> list[Finding]:
-    """Return the findings, without those that the lines on data loss sum up."""
-    summed_up = diagnosis.remedy is Remedy.RESET and diagnosis.choice is not None and diagnosis.choice.missing
-    return [finding for finding in _listed(diagnosis) if not (summed_up and finding.code == "may-be-missing")]
+    """Return the findings, without those that the lines on data loss sum up, or that the blocking cause quotes."""
+    summed_up = shows_choice(diagnosis) and diagnosis.choice is not None and diagnosis.choice.missing
+    cause = blocking_cause(diagnosis)
+    return [
+        finding
+        for finding in _listed(diagnosis)
+        if not (summed_up and finding.code == WINDOW) and not (cause is not None and finding.message in cause.message)
+    ]
 
 
 def _cause(diagnosis: Diagnosis) -> list[Finding]:
-    """Return the finding whose message is the verdict's reason, if it has advice. It is printed with the verdict."""
+    """Return the finding that is printed apart from the others: it blocks the recovery, or is the verdict's reason."""
     cause = diagnosis.cause
-    return [cause] if cause is not None and cause.advice and diagnosis.why == cause.message else []
+    explains = cause is not None and cause.advice and diagnosis.why == cause.message
+    return [cause] if cause is not None and (explains or blocking_cause(diagnosis)) else []
 
 
 def _listed(diagnosis: Diagnosis) -> list[Finding]:
@@ -195,7 +203,7 @@ def choice_lines(choice: Choice, remedy: Remedy) -> list[str]:
         else _("Latest WAL: {survivor}: {reason}.", survivor=choice.survivor, reason=choice.why)
     ]
     if choice.proof is ProofKind.COMPLETE:
-        read = ngettext("{count:,} log was read", "{count:,} logs were read", choice.logs_read, count=choice.logs_read)
+        read = ngettext("{count:,} WAL was read", "{count:,} WALs were read", choice.logs_read, count=choice.logs_read)
         lines.append(
             ngettext(
                 "Provably complete: {read} and {logs_needed} is enough for {voters}, so every acknowledged write is "
@@ -227,20 +235,27 @@ def choice_lines(choice: Choice, remedy: Remedy) -> list[str]:
         )
     if choice.loses:
         lines.append(_("Your choice loses data: {loses}.", loses=choice.loses))
-    return [*lines, *(_("Doubt: {doubt}.", doubt=doubt) for doubt in choice.doubts)]
+    return [*lines, *(_("Note: {doubt}.", doubt=doubt) for doubt in choice.doubts)]
 
 
 def _logs_read(choice: Choice) -> str:
-    """Describe how many logs were read. If they were enough, say that the doubt has another cause."""
+    """Describe how many WALs were read. If they were enough, say that the doubt has another cause."""
     if choice.logs_read < choice.logs_needed:
         return _(
             "{logs_read} of the {logs} needed could be read",
             logs_read=choice.logs_read,
-            logs=counted(choice.logs_needed, "log"),
+            logs=counted(choice.logs_needed, "WAL"),
         )
     return _(
-        "enough WALs were readable ({logs_needed}), but their contents leave a doubt", logs_needed=choice.logs_needed
+        "enough WALs were readable ({logs_needed}), but their contents do not prove it", logs_needed=choice.logs_needed
     )
+
+
+def _bears_on_the_plan(finding: Finding) -> bool:
+    """Return whether to show a finding above the prompt: an error, or a warning about more than the outage itself."""
+    declared = type_of(finding.code)
+    is_outage = (declared.needs_repair and not finding.waits) or finding.code == CRASH_LOOP.code
+    return finding.severity is Severity.ERROR or (finding.severity is Severity.WARNING and not is_outage)
 
 
 def print_question(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *, whole: bool = False) -> None:
@@ -249,7 +264,7 @@ def print_question(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Pla
         print_judged(out, survey, diagnosis, _listed(diagnosis), WHOLE)
         print_plan(out, survey, diagnosis, plan)
         out.print()
-    findings = [] if whole else [each for each in _beside_data_loss(diagnosis) if each.severity is not Severity.INFO]
+    findings = [] if whole else [each for each in _beside_data_loss(diagnosis) if _bears_on_the_plan(each)]
 
     def show(to: Console, cut: Cut) -> None:
         _print_findings(to, diagnosis, findings, cut, f"fleetrecover diagnose{diagnosis.options} -v")

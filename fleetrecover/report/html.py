@@ -98,7 +98,7 @@ def _session(body: Element, session: Session, number: int, of: int) -> None:
     _facts(
         body,
         [
-            (_("begun"), session.begun),
+            (_("started"), session.begun),
             (_("ended"), session.ended or session.told),
             (_("outcome"), outcome_name(session.outcome or "")),
             (_("declared dead"), ", ".join(session.dead)),
@@ -151,22 +151,22 @@ def _diagnosis(body: Element, found: Mapping[str, Any]) -> None:
                 (_("why"), choice.get("why")),
                 (_("proof"), choice.get("proof")),
                 (
-                    _("logs read"),
+                    _("WALs read"),
                     _(
                         "{logs_read} of {logs_needed} needed",
                         logs_read=choice.get("logs_read"),
                         logs_needed=choice.get("logs_needed"),
                     ),
                 ),
-                (_("logs missing"), ", ".join(choice.get("missing") or ())),
+                (_("WALs missing"), ", ".join(choice.get("missing") or ())),
                 (_("may be missing"), joined("; ", choice.get("may_miss") or ())),
-                (_("doubts"), joined("; ", choice.get("doubts") or ())),
+                (_("reasons"), joined("; ", choice.get("doubts") or ())),
                 (_("what this choice loses"), choice.get("loses") or ""),
             ],
         )
     _table(
         body,
-        (_("node"), _("reached"), _("container"), "etcd", _("log: term, index (commit)"), "revision"),
+        (_("node"), _("reached"), _("container"), "etcd", _("WAL: term, index (commit)"), "revision"),
         [_node(node) for node in found.get("nodes") or ()],
     )
     findings = found.get("findings") or ()
@@ -194,7 +194,7 @@ def _node(node: Mapping[str, Any]) -> tuple[str, ...]:
 
 
 def _acts(body: Element, acts: Sequence[StepRecord]) -> None:
-    table = _head(body, (_("begun"), _("stage"), _("node"), _("step"), _("seconds"), _("result")))
+    table = _head(body, (_("started"), _("stage"), _("node"), _("step"), _("seconds"), _("result")))
     stage = None
     for act in acts:
         row = SubElement(table, "tr")

@@ -107,7 +107,7 @@ def _line(node: str, found: Picture, now: float, *, stepping: bool) -> Line:
     since = now - first.begun
     if moving is None and 0 < since <= first.connect:
         return Line(node, _("no answer yet: connecting"), _since(since, first.connect), since)
-    does = first.step or _("asked for {asked}", asked=first.asked)
+    does = first.step or _("running {asked}", asked=first.asked)
     return Line(
         node, does, _since(since, first.limit) if moving is None else _bytes(moving, since, now), max(since, 0.001)
     )
@@ -121,7 +121,7 @@ def _idle(node: str, found: Picture, *, stepping: bool) -> str:
         return _("failed: see above")
     left = [step for step in found.stage.steps if step.node == node][found.ended.get(node, 0) :]
     if left:
-        return _("waits for its turn: {name}", name=name_of(left[0]))
+        return _("queued: {name}", name=name_of(left[0]))
     return _("done") if node in found.ended else found.last.get(node, "").removeprefix("it ").replace("answered", "")
 
 

@@ -11,7 +11,8 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _, formatted, joined, ngettext, padded, term
-from fleetrecover.report.data_loss import data_loss
+from fleetrecover.planning.conclusion import blocking_cause
+from fleetrecover.report.data_loss import data_loss, rests_on_survivor
 from fleetrecover.report.tables import Column, Row, print_table, prose
 from fleetrecover.survivor.choice import Choice
 
@@ -41,9 +42,9 @@ LABEL = 12
 
 def print_verdict(out: Console, survey: Survey, diagnosis: Diagnosis) -> None:
     """Print the cluster's name, the verdict and its reason."""
-    verdict, reason = diagnosis.verdict, diagnosis.why
+    verdict, reason = diagnosis.verdict, reason_for_verdict(diagnosis)
     voters = diagnosis.voters
-    with_data = sum(1 for voter in voters if voter.host and survey.node(voter.host).log is not None)
+    with_data = sum(1 for voter in voters if voter.host and _has_data(survey.node(voter.host), diagnosis))
     if diagnosis.remedy is Remedy.RESET and diagnosis.open_run is None and with_data < diagnosis.quorum:
         reason = ngettext(
             "no leader; {with_data} of {count} members has data, {quorum} are needed",
@@ -53,17 +54,20 @@ def print_verdict(out: Console, survey: Survey, diagnosis: Diagnosis) -> None:
             count=len(voters),
             quorum=diagnosis.quorum,
         )
-    prose(
-        out,
-        _(
-            "Cluster {cluster}: {verdict} ({reason})",
-            cluster=survey.fleet.cluster,
-            verdict=term(verdict.value),
-            reason=reason,
-        ),
-        then="  ",
-        style=f"bold {COLOURS[verdict]}",
-    )
+    headline = _("Cluster {cluster}: {verdict}", cluster=survey.fleet.cluster, verdict=term(verdict.value))
+    prose(out, headline + (formatted(" ({})", reason) if reason else ""), then="  ", style=f"bold {COLOURS[verdict]}")
+
+
+def reason_for_verdict(diagnosis: Diagnosis) -> str:
+    """Return the verdict's reason; empty if it is the cause that blocks the recovery, which ends the output."""
+    cause = blocking_cause(diagnosis)
+    return "" if cause is not None and cause.message == diagnosis.why else diagnosis.why
+
+
+def _has_data(node: NodeFacts, diagnosis: Diagnosis) -> bool:
+    """Return whether a node has a WAL that counts. A wiped member may have bootstrapped an empty one."""
+    disqualified = diagnosis.choice.aside if diagnosis.choice is not None else ()
+    return node.log is not None and all(each.host != node.name for each in disqualified)
 
 
 def print_hosts(out: Console, survey: Survey) -> None:
@@ -108,9 +112,10 @@ def print_choice(out: Console, survey: Survey, diagnosis: Diagnosis) -> None:
         return
     if diagnosis.remedy is Remedy.RESET:
         print_labelled(out, _("Survivor"), [survivor_of(choice)])
-        print_labelled(out, _("Data loss"), data_loss(survey, diagnosis))
     else:
         print_labelled(out, _("Latest WAL"), [choice.survivor])
+    if rests_on_survivor(diagnosis):
+        print_labelled(out, _("Data loss"), data_loss(survey, diagnosis))
 
 
 def survivor_of(choice: Choice) -> str:

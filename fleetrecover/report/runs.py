@@ -17,11 +17,9 @@ if TYPE_CHECKING:
 _RUN_COLUMNS = (
     Column(_("run")),
     Column(_("command"), 1),
-    Column(_("begun (UTC)"), 2),
+    Column(_("started (UTC)"), 2),
     Column(_("outcome"), 1),
     Column(_("survivor"), 3),
-    Column(_("cluster"), 4),
-    Column(_("ended (UTC)"), 5, droppable=True),
 )
 
 
@@ -31,7 +29,8 @@ def print_runs(out: Console, runs: Sequence[PastRun]) -> None:
         Row((r.run, r.command, moment(r.started), outcome_words(r), r.survivor or "", r.cluster, moment(r.ended or "")))
         for r in runs
     ]
-    print_table(out, _RUN_COLUMNS, rows)
+    cluster = Column(_("cluster"), 4, droppable=len({run.cluster for run in runs}) == 1)
+    print_table(out, (*_RUN_COLUMNS, cluster, Column(_("ended (UTC)"), 5, droppable=True)), rows)
     if not rows:
         out.print(_("This bastion has no runs."))
 
@@ -48,7 +47,7 @@ def moment(at: str) -> str:
 def outcome_words(run: PastRun) -> str:
     """Return a run's outcome for display."""
     if run.outcome is None:
-        return _("did not end")
+        return _("unfinished")
     of = (
         _(" ({members} of {total})", members=run.members[0], total=run.members[1])
         if run.members and run.members[0] < run.members[1]

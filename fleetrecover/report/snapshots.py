@@ -7,13 +7,12 @@ from typing import TYPE_CHECKING, Any
 
 from rich.console import Console
 
-from fleetrecover.language import _, counted, joined
+from fleetrecover.language import _, counted, joined, term
 from fleetrecover.records.documents import SCHEMA, checks_document, losses_field
 from fleetrecover.report.confirmation import restore_word
-from fleetrecover.report.console import print_judgement, print_lines, print_stages
+from fleetrecover.report.console import print_follow_up, print_lines, print_stages, print_times, print_verification
 from fleetrecover.report.fit import Cut, fitting
 from fleetrecover.report.losses import print_all
-from fleetrecover.report.outcomes import outcome_name, shortfall
 from fleetrecover.report.tables import Column, print_table, prose
 from fleetrecover.report.tables import Row as TableRow
 from fleetrecover.report.terminal import escaped
@@ -76,7 +75,11 @@ def print_catalogue(out: Console, catalogue: Catalogue) -> None:
     if catalogue.best is not None and catalogue.rows:
         best = catalogue.best
         out.print(
-            _("Losses are against {node}, at revision {revision}.", node=escaped(best.node), revision=best.revision)
+            _(
+                "Losses are measured against {node}, at revision {revision}.",
+                node=escaped(best.node),
+                revision=best.revision,
+            )
         )
     for row in catalogue.rows:
         for note in row.first.notes:
@@ -90,7 +93,7 @@ def _catalogue_row(row: SnapshotRow) -> TableRow:
     cells = (
         row.names[0] + (_(" (newest)") if row.newest else ""),
         f"{row.time:%Y-%m-%d %H:%M:%S}",
-        row.state.value,
+        _("checksum OK") if row.state is SnapshotState.WHOLE else term(row.state.value),
         loss_text(row),
         "" if first.revision is None else str(first.revision),
         ", ".join(row.places),
@@ -180,15 +183,15 @@ def print_saved(out: Console, saved: SavedSnapshot) -> None:
     )
     for node, why in saved.placed.items():
         told = (
-            _("{node}: not there: {reason}", node=node, reason=why)
+            _("{node}: not stored: {reason}", node=node, reason=why)
             if why
-            else _("{node}:{path} (read back as written)", node=node, path=saved.path)
+            else _("{node}:{path} (verified)", node=node, path=saved.path)
         )
         prose(out, told, first="  ")
     if saved.uploaded:
-        prose(out, _("{uploaded} (read back as written)", uploaded=saved.uploaded), first="  ")
+        prose(out, _("{uploaded} (verified)", uploaded=saved.uploaded), first="  ")
     if saved.fetched is not None:
-        prose(out, _("here: {fetched}", fetched=saved.fetched), first="  ")
+        prose(out, _("downloaded to {fetched}", fetched=saved.fetched), first="  ")
 
 
 def saved_document(cluster: str, saved: SavedSnapshot) -> dict[str, Any]:
@@ -229,39 +232,28 @@ def print_restore_plan(out: Console, survey: Survey, plan: RestorePlan, *, comma
     fitting(out, show, iter(()) if commands else iter((Cut(steps=True),)))
 
 
-def print_restored(out: Console, report: RestoreReport) -> None:
-    """Print the result of a restore."""
-    short = shortfall(len(report.judgement.members), len(report.plan.left_out))
-    out.print(
-        _("\n[bold]Run {run}: {outcome}{short}[/]", run=report.run, outcome=outcome_name(report.outcome), short=short)
+def print_restored(out: Console, report: RestoreReport, *, whole: bool = False) -> None:
+    """Print the result of a restore. `whole` adds the checks that passed, the snapshot's hash and the times."""
+    members = len(report.judgement.members)
+    print_verification(out, report.judgement, whole=whole)
+    out.print()
+    result = _(
+        "Restored: {members} of {hosts} members healthy at revision {revision}.",
+        members=members,
+        hosts=members + len(report.plan.left_out),
+        revision=report.judgement.revision,
     )
-    print_judgement(out, report.judgement)
-    if report.trial is not None:
-        out.print(
-            _(
-                "  in its trial the snapshot had revision {revision}, hash {hash}",
-                revision=report.trial.revision,
-                hash=report.trial.hash,
-            )
+    prose(out, result, then="  ", style="bold")
+    if whole and report.trial is not None:
+        tested = _(
+            "In isolation the snapshot had revision {revision} and hash {hash}.",
+            revision=report.trial.revision,
+            hash=report.trial.hash,
         )
-    writable = (
-        _("writable after {seconds_to_writable} s, ", seconds_to_writable=report.seconds_to_writable)
-        if report.seconds_to_writable is not None
-        else ""
-    )
-    out.print(
-        _(
-            "  {writable}complete after {seconds} s, revision {revision}",
-            writable=writable,
-            seconds=report.seconds_to_whole,
-            revision=report.judgement.revision,
-        )
-    )
-    prose(
-        out,
-        _("Backups remain on the nodes. Delete them with: `fleetrecover clean {run}`", run=report.run),
-        first="  ",
-    )
+        prose(out, tested)
+    if whole:
+        print_times(out, report.seconds_to_writable, report.seconds_to_whole)
+    print_follow_up(out, report.run, backups=True)
 
 
 def restored_document(cluster: str, report: RestoreReport) -> dict[str, Any]:

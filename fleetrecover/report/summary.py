@@ -48,7 +48,7 @@ def _lost(choice: Mapping[str, Any], remedy: str) -> str:
     if choice.get("proof") == "provably-complete" and not loses:
         read, needed = choice.get("logs_read"), choice.get("logs_needed")
         return _(
-            "nothing: provably complete, {read} logs read of {needed} needed ({condition})",
+            "nothing: provably complete, {read} WALs read and {needed} needed ({condition})",
             read=read,
             needed=needed,
             condition=CONDITION,
@@ -61,7 +61,7 @@ def _lost(choice: Mapping[str, Any], remedy: str) -> str:
     ]
     return _(
         "best available, not proven complete: {details}",
-        details=joined("; ", (each for each in told if each)) or _("see the doubts below"),
+        details=joined("; ", (each for each in told if each)) or _("see the reasons below"),
     )
 
 

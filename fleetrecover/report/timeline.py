@@ -61,7 +61,7 @@ class Session:
     def told(self) -> str:
         """The session's outcome as text."""
         if self.ended is None:
-            return _("did not end: the program was killed or lost its machine")
+            return _("unfinished: the process was killed, or its machine went down")
         return self.outcome or "ended"
 
 

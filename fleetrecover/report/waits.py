@@ -330,7 +330,7 @@ class PatientTransport:
     @contextmanager
     def _waiting(self, host: Host, what: str, asked: str, limit: float | None) -> Iterator[Wait]:
         connect = _("at most {connect:g} s for a connection", connect=self._connect)
-        text = _("no answer yet; waiting for {subject} ({connect})", subject=what, connect=connect)
+        text = _("still collecting state: {subject} ({connect})", subject=what, connect=connect)
         most = None if limit is None else limit + self._connect
         key = self._waits.begin(host.name, text, asked=asked, limit=most, connect=self._connect)
         how = _("no response")

@@ -164,7 +164,7 @@ def take(fleet: Fleet, transport: Transport, node: NodeFacts, name: str, target:
     """Have the node's etcd write a snapshot, verify it, download it, and remove it from the node."""
     container = running_container(fleet, node)
     if container is None or node.status is None:
-        raise Refused(_("{node}: its etcd does not run", node=node.name))
+        raise Refused(_("{node}: its etcd is not running", node=node.name))
     ctl = replace(runtime_of(fleet, node.host).ctl(container), anonymous=not node.healthy)  # a login needs quorum
     work = posixpath.join(fleet.etcd.snapshots, f".fleetrecover-{name}")
     need = node.status.db_size

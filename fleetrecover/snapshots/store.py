@@ -90,7 +90,7 @@ def obtain_copy(store: SnapshotStore, file: SnapshotCopy, directory: Path) -> Ob
         attached = archive.attachments(opened)
     packed.unlink(missing_ok=True)
     if file.identity and content.identity != file.identity:
-        raise FormatError(_("it is not what was listed a moment ago"), source=file.path)
+        raise FormatError(_("it changed after it was listed"), source=file.path)
     try:
         attached = attached or Attachments(store.sidecar(file))
     except InputError as error:
@@ -277,9 +277,9 @@ class HostStore:
         """Inspect one file. It is hashed on the node and fetched if compressed or small; otherwise a few pages are read."""
         row = SnapshotCopy(reader.host.name, file.path, file.name, file.size, file.mtime, SnapshotState.UNREADABLE)
         if not file.readable:
-            return replace(row, reason=_("it may not be read by the login user"))
+            return replace(row, reason=_("the login user may not read it"))
         if file.name.endswith(OLD_PART):
-            return replace(row, reason=_("left over from a save that did not come to its end"))
+            return replace(row, reason=_("left over from an interrupted save"))
         try:
             kind = archive.recognise(file.head, file.size, file.name)
             row = replace(row, kind=kind)
@@ -317,8 +317,10 @@ class HostStore:
             lambda wanted: reader.read(ranges(file.path, wanted)), source=file.name, size=body, attempts=1
         )
         reasons = {
-            SnapshotState.DAMAGED: _("its SHA-256 does not match: the file was cut or changed after it was written"),
-            SnapshotState.UNCHECKED: _("it has no checksum: a copied database, or a snapshot that was cut"),
+            SnapshotState.DAMAGED: _(
+                "its SHA-256 does not match: the file was truncated or changed after it was written"
+            ),
+            SnapshotState.UNCHECKED: _("it has no checksum: a copied database, or a truncated snapshot"),
         }
         content = Content(
             kind,

@@ -65,9 +65,7 @@ def may_miss(choice: Choice, survey: Survey, known: Sequence[ClusterMember]) -> 
     if len(choice.missing) >= needed:
         who = _("{needed} of {missing}", needed=needed, missing=joined(", ", choice.missing))
         who = joined(_(" and "), choice.missing) if len(choice.missing) == needed == 2 else who
-        sentences.append(
-            _("only writes that {user} committed without the members whose WALs were read are at risk", user=who)
-        )
+        sentences.append(_("only writes that {user} committed without the readable members are at risk", user=who))
     if survivor.log is not None and survivor.log.hard_state.term > survivor.log.last.term:
         failed = survivor.log.hard_state.term - survivor.log.last.term
         sentences.append(

@@ -194,7 +194,7 @@ def test_a_node_that_says_less_than_it_was_asked_is_not_understood() -> None:
     probe = seed_commands.contents("/d", [("a", 0, 2)], [("b", 0, 9), ("c", 0, 9)])
     assert probe.parse(Result(probe.command, 0, b"0aff\nx\ny\n", b"")) == (b"\n\xff", "x", "y")
     for said in (b"0aff\nx\n", b"0aff\nx\ny\nz\n", b""):
-        with pytest.raises(FormatError, match="lines came of 3"):
+        with pytest.raises(FormatError, match="lines, expected 3"):
             probe.parse(Result(probe.command, 0, said, b""))
 
 

@@ -37,7 +37,7 @@ def test_as_many_parts_of_files_come_back_as_were_asked_for() -> None:
     asked = seed.contents("/d", [("wal", 0, 2)], [("db", 0, 9), ("snap", 0, 9)])
     assert read(asked, "6162\nhash1\nhash2\n") == (b"ab", "hash1", "hash2")
     for said in ("6162\nhash1\n", "6162\nhash1\nhash2\nhash3\n"):
-        with pytest.raises(FormatError, match="lines came of 3"):
+        with pytest.raises(FormatError, match="lines, expected 3"):
             read(asked, said)
 
 

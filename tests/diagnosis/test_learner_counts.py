@@ -13,9 +13,9 @@ from tests.fakes.surveys import node, survey
 @pytest.mark.parametrize(
     ("voters", "learners", "here", "said"),
     [
-        ((1, 2, 3), (4,), (1, 4), "all 3 voters are accounted for"),
-        ((2, 3), (1,), (1, 3), "all 2 voters are accounted for"),
-        ((1, 2), (3, 4), (1, 3, 4), "all 2 voters are accounted for"),
+        ((1, 2, 3), (4,), (1, 4), "none of 3 voters"),
+        ((2, 3), (1,), (1, 3), "none of 2 voters"),
+        ((1, 2), (3, 4), (1, 3, 4), "none of 2 voters"),
     ],
 )
 def test_only_voters_are_counted(

@@ -50,7 +50,7 @@ def test_why_a_start_is_enough(voters: tuple[int, ...], said: str) -> None:
     ("kind", "said"),
     [
         ("repair", "quorum was lost during the repair by run r1"),
-        ("reset", "no member has a leader, and all 3 voters are accounted for"),
+        ("reset", "none of 3 voters has a leader"),
     ],
 )
 def test_why_a_reset_is_needed_beside_an_open_run(kind: str, said: str) -> None:

@@ -124,7 +124,7 @@ def test_5_two_disks_are_full(fleet: Fleet) -> None:
     try:
         stopped = recover(lab, tool)
         assert stopped.code not in (0, 1), stopped.err
-        assert re.search(r"etcd[23].*(no space left|free)", stopped.err), stopped.err
+        assert re.search(r"etcd[23].*no space is left", stopped.err), stopped.err
     finally:
         for name in ("etcd2", "etcd3"):
             lab.unfill_disk(name)

@@ -134,7 +134,7 @@ def test_a_sole_member_is_bumped_once_and_further_after_an_undo(fleet: Fleet) ->
     undone = tool.run("undo", done["run"], "--yes", lab.name)
     said = " ".join((undone.out + undone.err).split())
     assert "1 revision was written since the recovery" in said
-    assert "the revision falls again" in said
+    assert "the revision goes back down" in said
     assert tool.recover(lab.name).document["revision_after"] == own + 2 * BUMP
     assert_whole(lab, tool, kept)
 

@@ -47,7 +47,7 @@ def test_a_lost_cluster_is_judged_alike_from_a_file(fleet: Fleet, tmp_path: Path
 
     shown = tmp_path / "shown.json"
     ran = tool.run("survey", "--save", str(shown), "--redact")
-    assert ran.code == 0 and "in the file, etcd1 is called node" in ran.err
+    assert ran.code == 0 and "in the file, etcd1 is named node" in ran.err
     text = shown.read_text()
     assert not [secret for host in lab.hosts for secret in (host.address, host.name) if f'"{secret}"' in text]
     assert elsewhere.run("diagnose", "--from", str(shown)).code == tool.run("diagnose").code

@@ -10,10 +10,13 @@ import sys
 from pathlib import Path
 
 import pytest
+from rich.text import Text
 
 from tests.e2e.conftest import Fleet
 from tests.e2e.test_init import init
 from tests.e2e.tool import ROOT, Ran
+from tests.pictures import LANGUAGES, screen
+from tests.pictures.outage import record
 from tests.site.test_pages import WRITTEN, commands
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
@@ -47,9 +50,27 @@ def test_practise_first(page: str, tmp_path: Path) -> None:
         )
 
 
+def wording(text: str) -> str:
+    """A screen without what differs between runs: ids, numbers, line breaks, and the notes on slow steps."""
+    lasting = re.sub(r"(?m)^   · .*(\n {7}.*)*", "", text)
+    return re.sub(r"(?<![0-9a-z])[0-9a-f]{4}(?![0-9a-z])|[\d,.\s]", "", lasting)
+
+
+@pytest.mark.parametrize("ending", LANGUAGES)
+def test_the_recorded_screens_are_current(fleet: Fleet, ending: str) -> None:
+    lab, tool = fleet(3)
+    for name, text in record(lab, tool, LANGUAGES[ending]).items():
+        now = Text.from_ansi(text).plain.replace(lab.name, "prod")
+        assert wording(now) == wording(screen(name + ending).plain), f"{now}\nrun python -m tests.pictures --lab"
+
+
 ELSEWHERE = {
     *("lab up", "lab break etcd2 wipe", "lab break etcd3 wipe", "lab down"),  # above
     "drill --interactive",  # test_drill.py
+    "drill --kubernetes-version 1.34.3",  # test_kubernetes.py, and the next
+    "lab up --kubernetes-version 1.34.3 --etcd 3.5.16 --runtime static-pod",
+    "snapshot restore s3://backups/prod/nightly.zip",  # test_bucket.py
+    "snapshot restore ./backups/nightly.zip",  # test_new_hosts.py
 }
 
 
@@ -117,10 +138,11 @@ def test_each_command_of_the_pages(fleet: Fleet, tmp_path: Path) -> None:
     typed("diagnose --from now.json", "diagnose", "--from", now, codes=(11,))
     typed("plan --from now.json", "plan", "--from", now)
     typed("plan")
-    typed("diagnose --survivor n2", "diagnose", "--survivor", "etcd1", codes=(11,))
-    typed("recover --survivor n2", "recover", "--survivor", "etcd1", more=yes)
+    typed("plan --accept-damage -v")
+    typed("recover --survivor NAME", "recover", "--survivor", "etcd1", "--dry-run")
+    typed("diagnose --survivor etcd2", "diagnose", "--survivor", "etcd1", codes=(11,))
+    typed("recover --survivor etcd2", "recover", "--survivor", "etcd1", more=yes)
     [run] = [each["run"] for each in typed("runs", more=("--json",)).document["runs"]]
-    typed("report 84fe", "report", run[-4:])
     typed("report ab12 --html report.html", "report", run[-4:], "--html", str(tmp_path / "report.html"))
     typed("support RUN", "support", run, "-o", str(tmp_path / "support.tar.gz"))
     typed("undo --last", more=yes)
@@ -132,8 +154,8 @@ def test_each_command_of_the_pages(fleet: Fleet, tmp_path: Path) -> None:
     typed("clean --finished", more=yes, codes=(0, 20))
 
     lab.power_off("etcd3")
-    typed("diagnose --dead n3", "diagnose", "--dead", "etcd3", codes=(10,))
-    typed("recover --dead n3", "recover", "--dead", "etcd3", more=yes, codes=(10,))
+    typed("diagnose --dead etcd3", codes=(10,))
+    typed("recover --dead etcd3", more=yes, codes=(10,))
     database = "etcd1:/var/lib/etcd/member/snap/db"
     for line, wanted in (
         ("snapshot restore everything --replace-living", "everything"),

@@ -36,7 +36,7 @@ def test_a_survivor_without_a_container_gets_one_by_the_line_that_is_said(fleet:
     assert refused.code == 20
     [(ours, theirs)] = re.findall(r"`fleetrecover (run-config \S+) \| (ssh [^`]+)`", re.sub(r"\s+", " ", refused.err))
     printed = tool.run(*ours.split())
-    assert f"made after {others[0]}'s" in printed.err
+    assert f"derived from {others[0]}'s" in printed.err
     subprocess.run(["sh", "-c", theirs], input=printed.out, text=True, check=True, capture_output=True)
     assert lab.shell(leader, "docker inspect --format '{{.State.Status}}' etcd").strip() == "created"
     assert tool.recover(lab.name).document["survivor"]["name"] == leader

@@ -44,7 +44,7 @@ def test_what_is_not_to_be_trusted_is_refused_before_anything_is_touched(fleet: 
         "cut": (plain[: len(plain) // 2 + 100], "cut off"),
         "empty": (b"", "empty"),
         "text": (b"this is no snapshot\n" * 99, "neither"),
-        "cut.zip": (packed[:-200], "zip"),
+        "cut.zip": (packed[:1000], "zip"),
         "flipped.zip": (packed[:300] + bytes([packed[300] ^ 1]) + packed[301:], "damaged"),
         "outside.zip": (zip_of({"../../etc/passwd": plain}), "outside"),
         "absolute.zip": (zip_of({"/etc/passwd": plain}), "unsafe zip"),

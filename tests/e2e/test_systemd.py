@@ -132,8 +132,6 @@ def test_the_same_command_finishes(fleet: Fleet, step: str, command: str, kind: 
     before = definitions(lab)
     acknowledged, leader, others = lose_two(lab)
     node = others[0] if step == "Join" else leader
-    if step == "Quarantine":
-        command = f"{command}-"
     fault = Fault(lab.name, Point(step, node, command), kind, node, "after", mend_after=None)
     code, said = matrix.run(lab, fault, "recover", "--method", "reset", "--yes", lab.name)
     assert code != 0, said

@@ -156,7 +156,7 @@ def test_pages_with_all_that_follows_them_fit_in_the_file() -> None:
     for page, content in writer.pages.items():
         if b"removed" in content[:4096] and content[8:10] == b"\x02\0":
             struct.pack_into("<I", data, page * 4096 + 12, pages - page - 1)
-    with pytest.raises(FormatError, match="pages are part of each other"):
+    with pytest.raises(FormatError, match="pages overlap"):
         bbolt.read_facts(Recorder(bytes(data)))
 
 
@@ -244,10 +244,10 @@ MOST = (1 << 62) // 4096
         ({"flags": 2}, "not a meta page"),
         ({"magic": 7}, "not a meta page"),
         ({"version": 3}, "version 3 is not known"),
-        ({"size": 4095}, "make no sense"),
-        ({"root": 1}, "make no sense"),
-        ({"root": 3}, "make no sense"),
-        ({"high": MOST + 1}, "make no sense"),
+        ({"size": 4095}, "invalid values"),
+        ({"root": 1}, "invalid values"),
+        ({"root": 3}, "invalid values"),
+        ({"high": MOST + 1}, "invalid values"),
     ],
 )
 def test_a_meta_page_is_believed_only_where_all_of_it_can_be(change: dict[str, int], said: str) -> None:
@@ -266,7 +266,7 @@ def test_a_meta_page_is_believed_only_where_all_of_it_can_be(change: dict[str, i
     ("inline", "at", "form", "value", "said"),
     [
         # the header of the root page: its id, what it is, how many elements, how many more pages
-        (True, 0, "Q", 3, "says that it is page 3"),
+        (True, 0, "Q", 3, "identifies itself as page 3"),
         (True, 8, "H", 0x10, "neither branch nor leaf, its flags are 0x10"),
         (True, 10, "H", 65535, "claims 65535 elements, more than fit"),
         (True, 12, "I", 9, "claims 9 overflow pages"),
@@ -304,9 +304,9 @@ def test_a_damaged_page_is_told(inline: bool, at: int | str, form: str, value: i
         (None, "", 0, ""),
         (10, "H", 0, "a branch page without children"),
         (10, "H", 400, "claims 400 elements, more than fit"),
-        (10, "H", 255, "pages refer to each other in a circle"),  # they would fit, if they had no names
-        (24, "Q", "itself", "pages refer to each other in a circle"),
-        (24, "Q", "the next", "pages refer to each other in a circle"),
+        (10, "H", 255, "the page references form a cycle"),  # they would fit, if they had no names
+        (24, "Q", "itself", "the page references form a cycle"),
+        (24, "Q", "the next", "the page references form a cycle"),
     ],
 )
 def test_a_small_bucket_of_several_pages_is_read_whole_or_not_at_all(
@@ -415,9 +415,9 @@ def test_circles_end() -> None:
     head, count = branch * 4096, int.from_bytes(data[branch * 4096 + 10 : branch * 4096 + 12], "little")
     for element in range(count):
         struct.pack_into("<Q", data, head + 16 + 16 * element + 8, branch)
-    with pytest.raises(FormatError, match="part of each other"):
+    with pytest.raises(FormatError, match="overlap"):
         bbolt.read_facts(Recorder(bytes(data)))
-    with pytest.raises(FormatError, match=r"circle|part of each other"):
+    with pytest.raises(FormatError, match=r"cycle|overlap"):
         snapshot.status(io.BytesIO(bytes(data)))
 
 

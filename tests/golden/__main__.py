@@ -1,4 +1,4 @@
-"""`python -m tests.golden --write`: make what is kept anew. Then read the difference as if you were called at night."""
+"""`python -m tests.golden --write`: regenerate the expected output. Review the difference before you commit it."""
 
 from __future__ import annotations
 
@@ -11,7 +11,6 @@ from tests.golden.commands import MADE, module_text
 from tests.golden.scenes import names, scene
 from tests.golden.terminals import SHOTS, shot_text
 from tests.golden.texts import ANSWERS, SCRIPTS, TEXTS, scene_text, scripts_text
-from tests.pictures import draw_all
 from tests.worlds.decided import KEPT, all_of_them
 
 
@@ -32,7 +31,6 @@ def main() -> int:
     ANSWERS.write_text(answers_text())
     for name, shot in SHOTS.items():
         (TEXTS / f"{name}.term").write_text(shot_text(shot))
-    draw_all()
     KEPT.write_text(all_of_them())
     outcomes.KEPT.write_text(outcomes.all_of_them())
     size = sum(each.stat().st_size for each in TEXTS.iterdir())

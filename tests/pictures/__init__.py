@@ -1,24 +1,15 @@
-"""The README's pictures: what a terminal shows of a real run, whose saved survey and journal lie here.
+"""The screens of the guide and the README's pictures of them, recorded from real runs on the lab.
 
-`python -m tests.pictures` draws them anew from these two, so that they say what the program says today; `--lab` (as root) makes a
-new run to draw them from.
+`python -m tests.pictures --lab` (as root) records them again; without `--lab` it only redraws the pictures.
+`tests/e2e/test_pages.py` fails when the program no longer prints what was recorded.
 """
 
 from __future__ import annotations
 
-import fcntl
 import io
 import os
-import pty
 import re
-import shutil
-import struct
-import subprocess
-import sys
 import tempfile
-import termios
-from contextlib import suppress
-from dataclasses import dataclass
 from html import escape, unescape
 from pathlib import Path
 
@@ -27,15 +18,15 @@ from rich.console import Console
 from rich.terminal_theme import MONOKAI
 from rich.text import Text
 
-HERE = Path(__file__).parent
-ROOT = HERE.parents[1]
-DRAWN = ROOT / "docs" / "pictures"
-SURVEY = HERE / "survey.json"
-WIDTH = 100
-OWN = ("NO_COLOR", "FORCE_COLOR", "CI", "COLUMNS", "LINES", "TTY_COMPATIBLE")
-"""Variables by which the machine that draws would show in a picture."""
+from fleetrecover.lab import Lab
+from tests.e2e.tool import Tool
+from tests.pictures.outage import COLUMNS, COMMANDS, record
+
+SCREENS = Path(__file__).parent / "screens"
+DRAWN = Path(__file__).parents[2] / "docs" / "pictures"
+PICTURES = ("diagnose", "recover")
 LANGUAGES = {"": "en", ".zh": "zh"}
-"""By the ending of a picture's name."""
+"""By the ending of a file's name."""
 TEXT = re.compile(r'(<text class="[^"]+-r\d+" x=")([\d.]+)(" y="[\d.]+" textLength=")([\d.]+)("[^>]*>)([^<]*)</text>')
 WIDE = re.compile(r"[\u2e80-\u9fff\uff00-\uffef]+|[^\u2e80-\u9fff\uff00-\uffef]+")
 """Runs of characters that take two cells each, and of others."""
@@ -62,67 +53,17 @@ FORMAT = """<svg class="rich-terminal" viewBox="0 0 {width} {height}" xmlns="htt
 """Rich's own, without the fonts that it loads from elsewhere."""
 
 
-@dataclass(frozen=True)
-class Picture:
-    """`typed` is what stands above it; `words` are what shows the same from what lies here."""
-
-    typed: str
-    words: tuple[str, ...]
-
-
-def run_id() -> str:
-    """The run whose journal lies here."""
-    [journal] = HERE.glob("r*.jsonl")
-    return journal.stem
-
-
-def pictures() -> dict[str, Picture]:
-    """By their names."""
-    return {
-        "diagnose": Picture("fleetrecover diagnose", ("diagnose", "--from", str(SURVEY))),
-        "report": Picture(f"fleetrecover report {run_id()[-4:]}", ("report", run_id())),
-    }
-
-
-def shown(words: tuple[str, ...], language: str) -> str:
-    """What the program prints on a terminal of that width, with its colours."""
-    with tempfile.TemporaryDirectory() as state:
-        cluster = Path(state, "prod")
-        cluster.mkdir()
-        shutil.copy(HERE / f"{run_id()}.jsonl", cluster)
-        clean = {name: value for name, value in os.environ.items() if name not in OWN}
-        environment = {
-            **clean,
-            "TERM": "xterm-256color",
-            "PAGER": "cat",
-            "FLEETRECOVER_STATE": state,
-            "PYTHONPATH": str(ROOT),
-        }
-        argv = [sys.executable, "-m", "fleetrecover", "--lang", language, *words]
-        ours, terminal = pty.openpty()
-        fcntl.ioctl(terminal, termios.TIOCSWINSZ, struct.pack("HHHH", 50, WIDTH, 0, 0))
-        running = subprocess.Popen(
-            argv, env=environment, cwd=state, stdin=subprocess.DEVNULL, stdout=terminal, stderr=subprocess.DEVNULL
-        )
-        os.close(terminal)
-        seen = b""
-        with suppress(OSError):  # the other side is closed, as Linux tells it
-            while piece := os.read(ours, 65536):
-                seen += piece
-        os.close(ours)
-        running.wait()
-    return seen.decode().replace("\r\n", "\n")
+def screen(name: str) -> Text:
+    """Return a recorded screen, such as `recover.zh`."""
+    return Text.from_ansi((SCREENS / f"{name}.term").read_text(encoding="utf-8").strip("\n"))
 
 
 def drawn(name: str, ending: str) -> str:
     """The picture as SVG."""
-    picture = pictures()[name]
-    text = Text.from_ansi(shown(picture.words, LANGUAGES[ending]).strip("\n"))
-    console = Console(width=WIDTH, record=True, file=io.StringIO(), force_terminal=True, color_system="truecolor")
-    console.print(text, soft_wrap=True)
-    unique = f"{name}{ending.replace('.', '-')}"
-    svg = console.export_svg(title=f"$ {picture.typed}", theme=MONOKAI, code_format=FORMAT, unique_id=unique)
-    return TEXT.sub(in_cells, svg)
+    console = Console(width=COLUMNS, record=True, file=io.StringIO(), force_terminal=True, color_system="truecolor")
+    console.print(screen(name + ending), soft_wrap=True)
+    unique, title = f"{name}{ending.replace('.', '-')}", f"$ fleetrecover {COMMANDS[name]}"
+    return TEXT.sub(in_cells, console.export_svg(title=title, theme=MONOKAI, code_format=FORMAT, unique_id=unique))
 
 
 def in_cells(found: re.Match[str]) -> str:
@@ -139,33 +80,20 @@ def in_cells(found: re.Match[str]) -> str:
 
 def draw_all() -> None:
     """Write every picture."""
-    DRAWN.mkdir(exist_ok=True)
-    for name in pictures():
+    for name in PICTURES:
         for ending in LANGUAGES:
             (DRAWN / f"{name}{ending}.svg").write_text(drawn(name, ending), encoding="utf-8")
 
 
-def new_run() -> None:
-    """Lose two members of three under load, look, recover; keep the survey and the journal."""
-    from fleetrecover.lab import Lab
-    from fleetrecover.lab.drill import leader_of
-
-    with tempfile.TemporaryDirectory(dir="/var/lib") as place:
-        os.environ |= {"FLEETRECOVER_LAB_DIR": place, "FLEETRECOVER_STATE": f"{place}/state"}
-        lab = Lab.up("prod")
-        try:
-            leader = leader_of(lab)
-            lab.client().fill("/registry/", 2000)
-            for host in lab.hosts:
-                if host.name != leader:
-                    lab.remove_etcd(host.name)
-                    lab.wipe(host.name)
-            program = [sys.executable, "-m", "fleetrecover", "--inventory", str(lab.inventory)]
-            subprocess.run([*program, "survey", "--save", str(SURVEY)], check=True, stdout=subprocess.DEVNULL)
-            subprocess.run([*program, "recover", "--yes", "prod"], check=True)
-            for old in HERE.glob("r*.jsonl"):
-                old.unlink()
-            for journal in Path(place, "state").rglob("r*.jsonl"):
-                shutil.copy(journal, HERE)
-        finally:
-            lab.down()
+def record_all() -> None:
+    """Play the outage once in each language, and store its screens."""
+    for ending, language in LANGUAGES.items():
+        with tempfile.TemporaryDirectory(dir="/var/lib") as place:
+            os.environ["FLEETRECOVER_LAB_DIR"] = place
+            lab = Lab.up("prod")
+            try:
+                screens = record(lab, Tool(lab.inventory, Path(place, "state")), language)
+            finally:
+                lab.down()
+        for name, text in screens.items():
+            (SCREENS / f"{name}{ending}.term").write_text(text, encoding="utf-8")

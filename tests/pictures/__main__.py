@@ -1,11 +1,11 @@
-"""Draws the README's pictures anew."""
+"""Redraws the README's pictures. With `--lab` it first records the screens again."""
 
 from __future__ import annotations
 
 import sys
 
-from tests.pictures import draw_all, new_run
+from tests.pictures import draw_all, record_all
 
 if "--lab" in sys.argv:
-    new_run()
+    record_all()
 draw_all()

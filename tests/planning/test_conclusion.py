@@ -209,12 +209,11 @@ def test_a_learner_and_one_that_has_not_started_are_missing_yet() -> None:
     ("verdict", "advice", "told"),
     [
         (Verdict.DEGRADED, "bring it back", "The cluster is available, but needs your action: bring it back."),
-        (Verdict.UNDETERMINED, "bring it back", "Recovery is blocked. Start with the first → above."),
-        (Verdict.UNDETERMINED, "", "Recovery is blocked. See the findings above."),
+        (Verdict.UNDETERMINED, "bring it back", "Recovery is blocked: it is away → bring it back"),
+        (Verdict.UNDETERMINED, "", "Recovery is blocked: it is away."),
     ],
 )
 def test_what_is_next_where_something_blocks(verdict: Verdict, advice: str, told: str) -> None:
-    """It is said to serve only where it does, and no arrow is pointed to that is not there."""
     cause = Finding(Severity.ERROR, None, "some", "it is away", advice)
     assert what_next(Diagnosis(verdict, Remedy.BLOCKED, (), (cause,), cause=cause), (), 3) == told
 

@@ -488,7 +488,7 @@ def test_a_learner_of_the_snapshot_is_not_noted_as_a_voter() -> None:
 
 def test_a_raised_revision_is_told_and_none_is_raised_half_way() -> None:
     tools = dict.fromkeys(("n1", "n2", "n3"), NEW)
-    assert any(note.startswith(f"the revision is bumped by {BUMP} ") for note in make(THREE, tools=tools).notes)
+    assert any(note.startswith(f"the revision is raised by {BUMP:,},") for note in make(THREE, tools=tools).notes)
     assert make(OPEN, states=HALF, tools=tools).bump == 0
 
 

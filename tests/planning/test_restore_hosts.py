@@ -289,7 +289,7 @@ def test_what_the_operator_should_know_is_said() -> None:
 
     def notes(**more: Any) -> list[str]:
         plan = make(seen, **({"tools": dict.fromkeys(("n1", "n2", "n3"), NEW)} | more))
-        return [note for note in plan.notes if "revision is bumped by 1000000000" not in note]
+        return [note for note in plan.notes if "revision is raised by 1,000,000,000" not in note]
 
     assert notes() == notes(chosen=replace(CHOSEN, members=same)) == []
     assert notes(dead=("n3",)) == ["n3 will no longer be a member"]

@@ -106,7 +106,7 @@ def test_undo_restarts_clients_only_if_it_lowers_the_revision_and_counts_no_bump
     plan = make_undo(fleet.survey(), RUN)
     stops = [step for part in plan.stages for step in part.steps if isinstance(step, s.StopNeighbours)]
     assert [set(CLIENTS) <= set(step.names) for step in stops] == ([] if keep else [True] * 3)
-    assert any("the revision falls again" in warning for warning in plan.warnings) is not keep
+    assert any("the revision goes back down" in warning for warning in plan.warnings) is not keep
     assert plan.written_since == 0
 
 

@@ -32,9 +32,7 @@ def test_one_line_a_check_and_the_answer_last(width: int) -> None:
 def test_a_row_a_cluster(width: int) -> None:
     rows = [
         ClusterRow("a.toml", "alpha", 3, 0, "healthy"),
-        ClusterRow(
-            "b.toml", "beta", 3, 11, "quorum-lost", 4, 2, "no member has a leader, and all 3 voters are accounted for"
-        ),
+        ClusterRow("b.toml", "beta", 3, 11, "quorum-lost", 4, 2, "none of 3 voters has a leader"),
         ClusterRow("c.toml", "c", 0, 3, error="c.toml: [[hosts]] is missing"),
     ]
     screen = Screen(width)

@@ -231,15 +231,18 @@ def judgement(*bad: str) -> Verification:
     )
 
 
-def test_every_check_that_is_bad_says_what_to_type() -> None:
+def test_every_failed_check_says_what_to_type_and_no_advice_is_repeated() -> None:
     names = [check.name for check in judgement().checks]
-    screen = Screen(100)
-    console.print_judgement(screen.out, judgement(*names, "something new"))
-    screen.check()
-    for number, name in enumerate(names):
+    for name in names:
+        screen = Screen(100)
+        console.print_judgement(screen.out, judgement(name))
         at = next(n for n, line in enumerate(screen.lines) if line.startswith(f"   FAIL {name:19} "))
         assert "→" in screen.lines[at + 1], name
-        assert number == 0 or at > 0
+    screen = Screen(100)
+    console.print_judgement(screen.out, judgement(*names))
+    screen.check()
+    advice = [line for line in screen.lines if "→" in line]
+    assert len(advice) == len(set(advice))
     good = Screen(100)
     console.print_judgement(good.out, judgement())
     assert "→" not in good.text and good.text.count("     ok ") == len(names)
@@ -279,7 +282,7 @@ def test_runs_show_the_whole_id(width: int) -> None:
     screen.check()
     for run in (RUN, "r20260102T130000Z-cd34", "r20260103T130000Z-ef56"):
         assert any(line.startswith(run + " ") for line in screen.lines)
-    assert "did not end" in screen.text and "one step done, unfinished" in screen.text
+    assert "  unfinished" in screen.text and "one step done, unfinished" in screen.text
 
 
 @pytest.mark.parametrize(

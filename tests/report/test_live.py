@@ -35,7 +35,7 @@ def test_a_look_says_who_has_answered_and_how_long_the_others_may_take() -> None
     lines = frame(HOSTS, Picture(waits, {"etcd1": ANSWERED}), 9.0, (80, 24))
     assert lines == [
         "  etcd1  answered",
-        "  etcd2  asked for machine, containers  1 s of at most 60 s",
+        "  etcd2  running machine, containers  1 s of at most 60 s",
         "  etcd3  no answer yet: connecting      9 s of at most 10 s",
     ]
 
@@ -53,7 +53,7 @@ def test_a_step_stands_below_its_stage_which_has_its_number_in_the_plan() -> Non
     ]
     waiting = Picture((step,), {}, (), STAGE, {}, frozenset({"etcd3"}))
     assert frame(HOSTS, waiting, 5.0, (80, 24))[2:] == [
-        "  etcd2  waits for its turn: stop and fence etcd",
+        "  etcd2  queued: stop and fence etcd",
         "  etcd3  failed: see above",
     ]
 
@@ -61,7 +61,7 @@ def test_a_step_stands_below_its_stage_which_has_its_number_in_the_plan() -> Non
 def test_what_moves_is_counted() -> None:
     copy = asked("etcd1", 0.0, moved=120_000_000, whole=1_200_000_000)
     [line] = frame(["etcd1"], Picture((copy,), {}), 60.0, (80, 24))
-    assert line == "  etcd1  asked for machine, …  [#         ] 120 MB of 1,200 MB, 9 min 0 s left"
+    assert line == "  etcd1  running machine, …  [#         ] 120 MB of 1,200 MB, 9 min 0 s left"
 
 
 def test_bytes_reach_the_wait_of_the_thread_that_moves_them() -> None:
@@ -128,7 +128,7 @@ with shown(waits, ["etcd1"]):
     )
     assert told.code == 0
     assert told.screens[0] == (
-        "\n  etcd1  asked for machine  5 s of at most 60 s" if drawn else "   … etcd1: no answer yet"
+        "\n  etcd1  running machine  5 s of at most 60 s" if drawn else "   … etcd1: no answer yet"
     )
 
 

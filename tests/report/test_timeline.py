@@ -72,7 +72,7 @@ class TestTheStory:
         story = tell("r1", "prod", [*KILLED, *RESUMED])
         killed, resumed = story.sessions
         assert killed.ended is None
-        assert "did not end" in killed.told
+        assert "process was killed" in killed.told
         assert killed.dead == ("etcd3",)
         done, cut = killed.acts
         assert (done.stage, done.result, done.seconds, done.commands) == (

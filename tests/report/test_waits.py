@@ -139,7 +139,7 @@ def test_a_node_that_takes_its_time_is_named_with_the_limits() -> None:
     patient = PatientTransport(Slow(told, 3.0, {"etcd1": {"*": b""}}), told.waits, 10)
     patient.batch(HOST, [Command("machine", "", timeout=20), Command("containers", "", timeout=30)])
     assert told.lines == [
-        "   … etcd1: no answer yet; waiting for machine, containers, timeout 50 s (at most 10 s for a connection)",
+        "   … etcd1: still collecting state: machine, containers, timeout 50 s (at most 10 s for a connection)",
         "   · etcd1: it answered after 3.0 s",
     ]
     told.lines.clear()

@@ -88,10 +88,10 @@ def test_a_run_that_is_being_undone_is_not_offered_to_be_cleaned() -> None:
             1,
             2,
             ("n2", "n3"),
-            "1 of the 2 logs needed could be read. Writes that only n2, n3 held, if there are any, are lost with them.",
+            "1 of the 2 WALs needed could be read. Writes that only n2, n3 held, if there are any, are lost with them.",
         ),
         (2, 3, ("n3",), "Writes that only n3 held, if there are any, are lost with it."),
-        (1, 1, (), "enough WALs were readable (1), but their contents leave a doubt."),
+        (1, 1, (), "enough WALs were readable (1), but their contents do not prove it."),
         (2, 1, (), "enough WALs were readable (1)"),
     ],
 )

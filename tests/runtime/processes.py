@@ -158,6 +158,9 @@ class Processes(ContainerDefinitions):
             synced(paths.root),
         )
 
+    def stop_neighbours(self, paths: RunPaths, names: Sequence[str]) -> Action:
+        return _act("stop-neighbours", ":")  # nothing else runs on these hosts
+
     def fence(self, identity: str, name: str, keep_as: str, *, paused: bool = False) -> Action:
         aside = f"{ROOT}/{quote(keep_as)}"
         return _act(

@@ -1,31 +1,20 @@
-"""Copies real output from tests/golden/texts into the guides: `python -m tests.site.outputs`.
+"""Copies the screens that were recorded on the lab into the guides: `python -m tests.site.outputs`.
 
-A page asks for it with a comment that names the golden file, followed by a console block that starts with the command.
+A page asks for one with a comment that names it, followed by a console block that starts with the command.
 """
 
 import re
 from pathlib import Path
 
+from tests.pictures import screen
+
 ROOT = Path(__file__).parents[2]
-GOLDEN = ROOT / "tests" / "golden" / "texts"
-BLOCK = re.compile(r"(<!-- output: (\S+) -->\n```console\n\$ (.+)\n)(?s:.*?)```")
-COLOUR = re.compile(r"␛\[[\d;]*m")
-
-
-def output(name, command):
-    """What a golden file has for a command, without colours. A `.term` file gives its 80-column screen."""
-    text = (GOLDEN / name).read_text(encoding="utf-8")
-    found = re.search(
-        rf"^\$ {re.escape(command)}(?: +# 80 columns)?\n(.*?)^\[exit code", text, re.MULTILINE | re.DOTALL
-    )
-    if found is None:
-        raise LookupError(f"tests/golden/texts/{name} has no output of `{command}`")
-    return COLOUR.sub("", found[1])
+BLOCK = re.compile(r"(<!-- output: (\S+) -->\n```console\n\$ .+\n)(?s:.*?)```")
 
 
 def refreshed(text):
     """A page with the current output in each block."""
-    return BLOCK.sub(lambda block: f"{block[1]}{output(block[2], block[3])}```", text)
+    return BLOCK.sub(lambda block: f"{block[1]}{screen(block[2]).plain}\n```", text)
 
 
 def guides():

@@ -149,7 +149,7 @@ def test_a_chinese_page_has_the_commands_figures_and_sections_of_the_english(chi
         page.read_text(encoding="utf-8") for page in (chinese, chinese.with_name(chinese.name.replace(".zh", "")))
     )
     assert set(commands(zh)) == set(commands(en))
-    assert set(NUMBER.findall(zh)) == set(NUMBER.findall(en))
+    assert set(NUMBER.findall(outputs.BLOCK.sub("", zh))) == set(NUMBER.findall(outputs.BLOCK.sub("", en)))
     assert len(HEADING.findall(TEXT.sub("", zh))) == len(HEADING.findall(TEXT.sub("", en)))
 
 

@@ -105,5 +105,5 @@ def test_a_save_says_host_and_path(capsys: pytest.CaptureFixture[str]) -> None:
     print_saved(SafeConsole(highlight=False, width=200), saved)
     out = capsys.readouterr().out
     assert f"etcd1:{DIRECTORY}/sn.zip" in out
-    assert "etcd2: not there: no room" in out
+    assert "etcd2: not stored: no room" in out
     assert saved_document("prod", saved)["path"] == f"{DIRECTORY}/sn.zip"

@@ -137,7 +137,9 @@ def _ask(origin: str, cluster: str, *, sudo: bool, gateway: str | None) -> Draft
         )
     port = int(found["port"]) if found["port"] else None
     if port is not None and not 1 <= port <= 65535:
-        raise InputError(_("--from {origin}: {port} is not a port", origin=origin, port=port), hint=_("SSH's is 22"))
+        raise InputError(
+            _("--from {origin}: {port} is not a port", origin=origin, port=port), hint=_("the default SSH port is 22")
+        )
     host = Host("node", found["six"] or found["host"], user=found["user"], port=port)
     fleet = Fleet(cluster, (host,), SshSettings(sudo=sudo, gateway=gateway))
     say_wait(_("querying {origin} …", origin=origin))

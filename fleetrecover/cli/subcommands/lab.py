@@ -57,7 +57,10 @@ def up(
         typer.Option(
             "--runtime",
             metavar="KIND",
-            help=_("What runs etcd: docker, systemd or static-pod; or KIND,KIND,… by host."),
+            help=_(
+                "What runs etcd: docker, podman, systemd, debian, static-pod, cri-o, k3s or rke2. KIND,KIND,…"
+                " sets one for each host."
+            ),
         ),
     ] = "docker",
     kubernetes_version: KubernetesVersion = "",

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Annotated, Any
@@ -19,7 +19,7 @@ app = typer.Typer()
 listing = typer.Typer()
 """`runs` alone: the help lists it earlier, among the read-only commands."""
 
-_RUN_HELP = _("The run's id, its beginning, or its last four characters. See `fleetrecover runs`.")
+_RUN_HELP = _("The run's id, a prefix of it, or its last four characters. See `fleetrecover runs`.")
 Run = Annotated[str, typer.Argument(metavar="RUN", help=_RUN_HELP)]
 MaybeRun = Annotated[str | None, typer.Argument(metavar="RUN", help=_RUN_HELP)]
 
@@ -64,7 +64,7 @@ def undo(
             ),
         )
         for note in done.notes:
-            prose(settings.out, _("But {note}.", note=note))
+            prose(settings.out, _("Note: {note}", note=note))
         if done.written_since:
             prose(
                 settings.out,
@@ -216,6 +216,7 @@ def _show_undo(survey: Any, plan: Any) -> None:
     from fleetrecover.report.tables import prose
 
     def show(to: Any, cut: Cut) -> None:
+        prose(to, _("Cluster {cluster}: undo run {run}.", cluster=plan.cluster, run=plan.run), style="bold")
         print_stages(to, plan.stages, steps=not cut.steps, commands_of=survey.fleet if settings.verbose else None)
         for warning in plan.warnings:
             prose(to, _("WARNING: {warning}", warning=warning), style="bold red")
@@ -227,29 +228,27 @@ def _show_undo(survey: Any, plan: Any) -> None:
 
 
 def _show_clean(survey: Any, plans: Sequence[Any]) -> None:
-    """Print everything that would be deleted: each run with its size, then the total."""
+    """Print each run whose backups would be deleted, then their total size."""
     from fleetrecover.report.console import print_stages
-    from fleetrecover.report.fit import Cut, fitting
     from fleetrecover.report.tables import prose
 
-    def sizes(frees: Mapping[str, int]) -> str:
-        each = joined(", ", (_("{size:,.1f} MB on {name}", size=size / 1e6, name=name) for name, size in frees.items()))
-        return formatted("{:,.1f} MB ({})", sum(frees.values()) / 1e6, each)
-
-    def show(to: Any, cut: Cut) -> None:
-        total = Counter[str]()
-        for plan in plans:
-            total.update(plan.frees)
-            if len(plans) > 1:
-                prose(to, _("Run {run}: {sizes}", run=plan.run, sizes=sizes(plan.frees)), then="  ")
-            if len(plans) == 1 or not cut.steps:
-                commands_of = survey.fleet if settings.verbose else None
-                print_stages(to, plan.stages, steps=not cut.steps, commands_of=commands_of)
-        for note in dict.fromkeys(note for plan in plans for note in plan.notes):
-            prose(to, _("Note: {note}", note=note))
-        prose(to, _("This frees {sizes}. It cannot be undone.", sizes=sizes(total)))
-
-    fitting(settings.err, show, iter(()) if settings.verbose else iter((Cut(steps=True),)))
+    out, total = settings.err, Counter[str]()
+    for plan in plans:
+        total.update(plan.frees)
+        text = _(
+            "Delete the backups of run {run} on {hosts} ({size:,.1f} MB).",
+            run=plan.run,
+            hosts=", ".join(plan.frees),
+            size=plan.bytes / 1e6,
+        )
+        prose(out, text, then="  ")
+        if settings.verbose:
+            print_stages(out, plan.stages, commands_of=survey.fleet)
+    for note in dict.fromkeys(note for plan in plans for note in plan.notes):
+        prose(out, _("Note: {note}", note=note))
+    each = joined(", ", (_("{size:,.1f} MB on {name}", size=size / 1e6, name=name) for name, size in total.items()))
+    sizes = formatted("{:,.1f} MB ({})", total.total() / 1e6, each)
+    prose(out, _("This frees {sizes}. It cannot be undone.", sizes=sizes), then="  ")
 
 
 def _document(done: Any) -> dict[str, Any]:

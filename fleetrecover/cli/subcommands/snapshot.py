@@ -80,7 +80,7 @@ def list_(
 
 @app.command()
 def save(
-    name: Annotated[str | None, typer.Argument(help=_("Its name. Default: rke_etcd_snapshot_TIME."))] = None,
+    name: Annotated[str | None, typer.Argument(help=_("The snapshot's name. Default: rke_etcd_snapshot_TIME."))] = None,
     fetch: Annotated[Path | None, typer.Option("--fetch", metavar="DIR", help=_("Also download a copy."))] = None,
 ) -> None:
     """Take a snapshot now, with or without quorum, and copy it to every reachable node."""
@@ -171,7 +171,7 @@ def restore(
     if settings.json:
         print_json(restored_document(fleet.cluster, report))
     else:
-        print_restored(settings.out, report)
+        print_restored(settings.out, report, whole=settings.verbose)
 
 
 @app.command()

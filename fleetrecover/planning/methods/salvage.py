@@ -62,5 +62,5 @@ def assemble_stage(ctx: PlanContext) -> Stage | None:
     base = survivor.pair.base
     holder = ctx.survey.node(base.host) if base.kind is BaseKind.MEMBER else survivor
     step = AssemblePair(*ctx.where(survivor), survivor.pair, ctx.paths(holder).at("original"), seed_size(survivor))
-    title = _("Rebuild {survivor}'s data from {base} and its WAL", survivor=survivor.name, base=base.label)
+    title = _("Rebuild {survivor}'s damaged data", survivor=survivor.name)
     return stage("salvage", title, [[step]], [survivor.name])

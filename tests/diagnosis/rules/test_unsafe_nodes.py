@@ -183,7 +183,7 @@ def test_voters_are_counted_without_learners() -> None:
     two = replace(two, configuration=learner, configuration_at_end=learner)
     seen = survey(node(1, two), node(2, containers=(container("exited"),)), node(3, containers=(container("exited"),)))
     judged = diagnose(seen, RecoverOptions())
-    assert "all 2 voters" in judged.why, judged.why
+    assert "none of 2 voters" in judged.why, judged.why
 
 
 def test_an_etcd_of_the_host_that_only_starts_at_boot_is_warned_of_and_refuses_nothing() -> None:

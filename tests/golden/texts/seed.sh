@@ -22,7 +22,7 @@ seed-receive: at most 243.0058 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 cat > /d.keep/r1/partial/files
-size=$(stat -c %s /d.keep/r1/partial/files); [ "$size" = 3005800 ] || { echo "$size of 3005800 bytes came" >&2; exit 70; }
+size=$(stat -c %s /d.keep/r1/partial/files); [ "$size" = 3005800 ] || { echo "received $size of 3005800 bytes" >&2; exit 70; }
 undo: only the copy is changed
 
 === settle
@@ -109,7 +109,7 @@ seed-receive: at most 243.0058 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 cat > /d.keep/r1/partial/files
-size=$(stat -c %s /d.keep/r1/partial/files); [ "$size" = 3005800 ] || { echo "$size of 3005800 bytes came" >&2; exit 70; }
+size=$(stat -c %s /d.keep/r1/partial/files); [ "$size" = 3005800 ] || { echo "received $size of 3005800 bytes" >&2; exit 70; }
 undo: only the copy is changed
 
 === settle wal apart
@@ -215,7 +215,7 @@ seed-receive: at most 243.0 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 gzip -d > /d.keep/r1/partial/files
-size=$(stat -c %s /d.keep/r1/partial/files); [ "$size" = 3000000 ] || { echo "$size of 3000000 bytes came" >&2; exit 70; }
+size=$(stat -c %s /d.keep/r1/partial/files); [ "$size" = 3000000 ] || { echo "received $size of 3000000 bytes" >&2; exit 70; }
 undo: only the copy is changed
 
 === fetch

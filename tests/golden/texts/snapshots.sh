@@ -483,7 +483,7 @@ case $free in ""|*[!0-9]*) free=unknown ;; esac
 if [ "$free" = unknown ] || [ "$free" -lt 2048 ]; then echo "2048 KiB needed, $free KiB free" >&2; exit 69; fi
 part=/f.part; trap 'rm -f "$part"' EXIT
 cat > /f.part
-[ "$(stat -c %s /f.part)" = 1048576 ] || { echo "$(stat -c %s /f.part) of 1048576 bytes came" >&2; exit 70; }
+[ "$(stat -c %s /f.part)" = 1048576 ] || { echo "received $(stat -c %s /f.part) of 1048576 bytes" >&2; exit 70; }
 sync -f /f.part 2>/dev/null || sync
 [ "$(sha < /f.part)" = abababababababababababababababababababababababababababababababab ] || exit 70
 mv /f.part /f

@@ -1,0 +1,70 @@
+"""Plays the outage of the guide on the lab, and records each command on a terminal of 80 x 24."""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import pty
+import re
+import struct
+import subprocess
+import termios
+import time
+from contextlib import suppress
+
+from fleetrecover.lab import Lab
+from tests.e2e.tool import Tool
+
+COLUMNS, ROWS = 80, 24
+COMMANDS = {
+    "blocked": "diagnose",
+    "diagnose": "diagnose",
+    "recover": "recover",
+    "undo": "undo --last",
+    "clean": "clean --finished",
+}
+"""What is typed for each screen."""
+OWN = ("NO_COLOR", "FORCE_COLOR", "COLUMNS", "LINES", "TTY_COMPATIBLE")
+"""Variables by which the recording machine would show in a screen."""
+WAITING = re.compile(r"^   … .*\n(?:    .*\n)*", re.MULTILINE)
+"""The lines that replace the live view in CI. The live view itself leaves nothing on the screen."""
+
+
+def on_a_terminal(tool: Tool, words: list[str], answer: str) -> str:
+    """Return what a command prints, with its colours. `answer` is typed at the prompt."""
+    environment = {name: value for name, value in tool.environment.items() if name not in OWN}
+    environment |= {"TERM": "xterm-256color", "CI": "true"}
+    ours, terminal = pty.openpty()
+    fcntl.ioctl(terminal, termios.TIOCSWINSZ, struct.pack("HHHH", ROWS, COLUMNS, 0, 0))
+    process = subprocess.Popen(tool.argv(*words), env=environment, stdin=terminal, stdout=terminal, stderr=terminal)
+    os.close(terminal)
+    seen, asked = b"", False
+    with suppress(OSError):  # Linux reports the closed terminal as EIO
+        while piece := os.read(ours, 65536):
+            seen += piece
+            last = seen.rpartition(b"\n")[2].decode(errors="replace")
+            if not asked and answer in last and last.rstrip().endswith((":", "：")):
+                asked = os.write(ours, f"{answer}\n".encode())
+    os.close(ours)
+    process.wait()
+    return WAITING.sub("", seen.decode().replace("\r\n", "\n"))
+
+
+def record(lab: Lab, tool: Tool, language: str) -> dict[str, str]:
+    """etcd1 stops first. The others run for two more seconds, and then lose their disks."""
+
+    def screen(name: str) -> str:
+        return on_a_terminal(tool, ["--lang", language, *COMMANDS[name].split()], lab.name)
+
+    lab.client().fill("/registry/configmaps/shop/", 2000)
+    lab.shell("etcd1", "docker stop etcd")
+    time.sleep(2)
+    for name in ("etcd2", "etcd3"):
+        lab.shell(name, "docker stop -t 0 etcd")
+        lab.wipe(name)
+    lab.cut("etcd3")
+    screens = {"blocked": screen("blocked")}
+    lab.reconnect("etcd3")
+    screens |= {name: screen(name) for name in ("diagnose", "recover", "undo")}
+    tool.recover(lab.name)
+    return screens | {"clean": screen("clean")}
