@@ -193,12 +193,12 @@ class Log:
         return self.snapshot.index <= first and self.entries.first <= self.snapshot.index + 1
 
     @property
-    def is_restored(self) -> bool:
-        """Whether `snapshot restore` wrote the WAL, so that the database has keys that no entry put there.
+    def restored_at(self) -> int:
+        """The index at which `snapshot restore` put keys into the database that no entry has; 0 if it did not.
 
         It records a snapshot of the initial members in term 1. A new cluster is past that term once it has a leader.
         """
-        return any(record.term == 1 and record.index for record in self.snapshot_records)
+        return max((record.index for record in self.snapshot_records if record.term == 1), default=0)
 
     @property
     def expelled(self) -> frozenset[int]:

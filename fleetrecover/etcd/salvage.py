@@ -26,6 +26,7 @@ from fleetrecover.etcd.protobuf import write_varint
 from fleetrecover.etcd.requests import LostKey, Request, lost_keys, requests_behind, requests_in, skipped_write
 from fleetrecover.etcd.seed import MARGIN, hard_state
 from fleetrecover.language import _, counted, formatted, joined
+from fleetrecover.util.text import version_numbers
 
 PREALLOCATED = 64_000_000
 """Bytes that etcd allocates for a WAL segment before it writes to it."""
@@ -115,7 +116,7 @@ def visible_damage(log: Log | str | None, db: DbFacts | str | None, received: Co
     if isinstance(db, str):
         return _("database is damaged: {reason}", reason=db)
     if db is None:
-        rebuilds_itself = not log.snapshot.index and not log.is_restored  # etcd replays the WAL from entry 1
+        rebuilds_itself = not log.snapshot.index and not log.restored_at  # etcd replays the WAL from entry 1
         return "" if rebuilds_itself else _("database is missing")
     if db.consistent_index < log.snapshot.index and log.snapshot.index not in received:
         return _(
@@ -294,7 +295,8 @@ def _paired(unbroken: UnbrokenLog, database: Database, reached: DbFacts | None) 
         base, db, gaps = _checked_base(unbroken, database)
     elif stretch.entries.first != 1:
         raise FormatError(_("the WAL does not begin at entry 1"))
-    elif stretch.is_restored:
+    if db.consistent_index < stretch.restored_at:
+        # The replay would succeed, without the restored keys. etcd itself creates an empty database in place of a missing one.
         # test_the_wal_of_a_restored_cluster_is_not_replayed_on_an_empty_database
         raise FormatError(_("the cluster was restored from a snapshot, whose keys are not in the WAL"))
     revision = reached.revision if reached is not None and base.kind is not BaseKind.DAMAGED else 0
@@ -312,7 +314,9 @@ def _paired(unbroken: UnbrokenLog, database: Database, reached: DbFacts | None) 
             _("it is older than an earlier recovery, which may have changed the database outside the WAL")
         )
     known = log.configuration_at_end
-    if strangers := {member.id for member in db.members} - known.voters - known.learners - known.removed:
+    strangers = {member.id for member in db.members} - known.voters - known.learners - known.removed
+    # Before 3.5, `snapshot restore` leaves the previous members in the database. A scanned tree may be from before a restore.
+    if strangers and (version_numbers(db.version, 2) >= (3, 5) or base.kind is BaseKind.SCANNED):
         raise FormatError(
             _("it has the member {member_id}, which the WAL does not know", member_id=hex_id(min(strangers)))
         )

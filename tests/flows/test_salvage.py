@@ -318,12 +318,39 @@ def snaps_deleted(member, _past):
         snap.unlink()
 
 
-@pytest.mark.parametrize("version", [*BOTH, *OTHERS])
-@pytest.mark.parametrize("more", [(), (snaps_deleted,)])
+def started_in_vain(member, past):
+    """etcd creates an empty database, and panics because that is behind the .snap file."""
+    with Cluster(past.version, member.parent.parent, flags=damage.FLAGS) as cluster:
+        [node] = cluster.nodes
+        node.data = member.parent
+        cluster.start(node)
+        assert node.process.wait(60) != 0
+
+
+@pytest.mark.parametrize(
+    ("version", "more"),
+    [
+        (USUAL, ()),
+        (USUAL, (snaps_deleted,)),
+        ("3.4.23", (started_in_vain,)),
+        *(pytest.param(each, (started_in_vain,), marks=pytest.mark.slow) for each in ("3.2.21", USUAL, "3.6.14")),
+    ],
+)
 def test_the_wal_of_a_restored_cluster_is_not_replayed_on_an_empty_database(pasts, hosts, version, more):
     hosts.add(pasts(version, aged=False), restored_and_written_to, damage.database_deleted, *more)
     node = hosts.examine(accept_damage=True)
     assert node.damage and node.pair is None
+
+
+@pytest.mark.parametrize("version", [*BOTH, *OTHERS])
+def test_the_wal_of_a_restored_cluster_is_replayed_on_the_restored_database(pasts, hosts, version):
+    member = hosts.add(pasts(version, aged=False), restored_and_written_to)
+    whole = hosts.served(hosts.examine(), version)
+    shutil.rmtree(hosts.directory / "booted")
+    damage.snaps_emptied(member, None)
+    torn_record(member, None)
+    node = hosts.examine()
+    assert node.pair.base.kind is BaseKind.OWN and hosts.served(node, version) == whole
 
 
 def started_without_wal(member, past):
