@@ -103,7 +103,7 @@ def test_of_the_docker_group_alone(fleet: Fleet, tmp_path: Path) -> None:
         assert (healthy.code, healthy.document["verdict"]) == (0, "healthy"), healthy.err
         checked = told.run("verify")
         assert checked.code == 0, checked.out
-        assert "not looked at" in checked.out
+        assert "not checked" in checked.out
         is_told(told.run("snapshot", "save", "one"), 20)
         is_told(told.run("snapshot", "schedule", "--every", "1h", "--keep", "2"), 20)
         is_told(told.run("snapshot", "prune"), 20)
