@@ -240,17 +240,20 @@ class Writer:
             thread.start()
 
     def wait_for(self, count: int, timeout: float = 60.0) -> None:
-        """Return once `count` writes are acknowledged; LabError when that does not come in time."""
+        """Return once `count` writes are acknowledged. Raises LabError if none is acknowledged for `timeout` seconds."""
         with self._changed:
-            if not self._changed.wait_for(lambda: len(self.acknowledged) >= count, timeout):
-                raise LabError(
-                    _(
-                        "only {acknowledged_count} of {count} writes were acknowledged in {timeout:g} s",
-                        acknowledged_count=len(self.acknowledged),
-                        count=count,
-                        timeout=timeout,
+            before = len(self.acknowledged)
+            while not self._changed.wait_for(lambda: len(self.acknowledged) >= count, timeout):
+                if len(self.acknowledged) == before:
+                    raise LabError(
+                        _(
+                            "writes stopped at {done} of {count}: none was acknowledged for {timeout:g} s",
+                            done=before,
+                            count=count,
+                            timeout=timeout,
+                        )
                     )
-                )
+                before = len(self.acknowledged)
 
     def stop(self) -> dict[str, str]:
         """Stop, wait for the requests under way, and return what was acknowledged. Can be called twice."""

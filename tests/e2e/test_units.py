@@ -72,6 +72,7 @@ def lose(lab: Lab) -> tuple[dict[str, str], str, list[str]]:
     """Killed under load, booted again by their units, two disks emptied under their running etcds."""
     acknowledged, leader, others = write_and_kill(lab)
     boot(lab)
+    lab.wait_healthy(HOSTS)  # or a wiped member finds no peer that knows it, bootstraps, and is refilled
     for name in others:
         lab.wipe(name)
     return acknowledged, leader, others

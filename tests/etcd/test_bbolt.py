@@ -457,7 +457,7 @@ def test_etcd_writes_meanwhile() -> None:
 
 
 def test_reader_that_answers_too_little() -> None:
-    with pytest.raises(FormatError, match="came back"):
+    with pytest.raises(FormatError, match="ranges, expected"):
         bbolt.read_facts(lambda ranges: [])
 
 

@@ -36,7 +36,7 @@ def test_a_look_says_who_has_answered_and_how_long_the_others_may_take() -> None
     assert lines == [
         "  etcd1  answered",
         "  etcd2  running machine, containers  1 s of at most 60 s",
-        "  etcd3  no answer yet: connecting      9 s of at most 10 s",
+        "  etcd3  no answer yet: connecting    9 s of at most 10 s",
     ]
 
 

@@ -103,7 +103,7 @@ def test_only_a_quorum_of_the_missing_can_have_acknowledged_more(
     missing: tuple[int, ...], voters: int, who: str
 ) -> None:
     found = [
-        each for each in told(chief(), *map(gone, missing), voters=voters) if "committed without the members" in each
+        each for each in told(chief(), *map(gone, missing), voters=voters) if "committed without the readable" in each
     ]
     assert len(found) == bool(who)
     assert all(who in each for each in found)
