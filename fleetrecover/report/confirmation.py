@@ -78,11 +78,9 @@ def _goal(plan: Plan) -> str:
 
 
 def _salvage(survey: Survey, plan: Plan) -> list[tuple[str, list[str]]]:
-    pair = survey.node(plan.survivor).pair if plan.survivor is not None else None
-    if pair is None:
+    if plan.method is None or plan.survivor is None or survey.node(plan.survivor).pair is None:
         return []
-    text = _("{survivor}'s data is rebuilt from {base} and its WAL", survivor=plan.survivor, base=pair.base.label)
-    return [(_("Salvage"), [text])]
+    return [(_("Salvage"), [plan.method.why])]
 
 
 def _changes(plan: Plan) -> str:

@@ -78,7 +78,9 @@ def explained_by_damage(survey: Survey, no_survivor: Finding) -> Finding:
         return no_survivor
     found = damage_finding(survey, max(damaged, key=lambda node: bool(node.check and node.check.last_resort)))
     advice = (
-        suggest("{first}; {then}", first=found.advice, then=no_survivor.advice) if found.advice else no_survivor.advice
+        suggest("{first}. Otherwise: {then}", first=found.advice, then=no_survivor.advice)
+        if found.advice
+        else no_survivor.advice
     )
     return replace(found, advice=advice)
 
