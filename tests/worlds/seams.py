@@ -31,6 +31,7 @@ from fleetrecover.diagnosis.verification import Hashes, Verification
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import RESEED, NodeFacts, Proof, Survey
 from fleetrecover.planning.clean import AcceptedLoss
+from fleetrecover.planning.conclusion import Conclusion
 from fleetrecover.planning.plan import Plan
 from fleetrecover.records.results import RecoveryReport
 from fleetrecover.survey.reader import ReadCache
@@ -321,11 +322,15 @@ def _diagnose(world: World, command: Command, answer: Answer) -> None:
     survey, wish = fleetrecover.flows.observe.survey_for(world.fleet, world, command.wish, _no_sleep)  # type: ignore[arg-type]
     diagnosis = diagnose(survey, wish)
     told = fleetrecover.flows.observe.concluded(survey, diagnosis, world, wish)  # type: ignore[arg-type]
-    diagnosis, following = told.diagnosis, told.next
+    diagnosis = told.diagnosis
     answer.diagnoses.append(diagnosis)
     answer.code, answer.message, answer.verdict = diagnosis.verdict.exit_code, diagnosis.why, diagnosis.verdict.value
-    _findings(answer, diagnosis)
-    answer.hints.append((following, None, "next"))
+    _advice(answer, told)
+
+
+def _advice(answer: Answer, told: Conclusion) -> None:
+    _findings(answer, told.diagnosis)
+    answer.hints.append((told.next, None, "next"))
 
 
 def _recover(world: World, command: Command, answer: Answer) -> None:

@@ -241,7 +241,7 @@ def sees_nobody_serve(survey: Any, wish: Any, *_: Any) -> Any:
     return without_quorum(survey, wish, [], None)
 
 
-def without_hints(_answer: Any, _diagnosis: Any) -> None:
+def without_hints(_answer: Any, _conclusion: Any) -> None:
     """Says what is wrong and not what to do."""
 
 
@@ -254,7 +254,7 @@ SABOTAGES: list[tuple[str, Any, str, Callable[..., Any], int]] = [
     ("I1", hands, "_raise", forgets_the_commit, 41),
     ("I6", recover_module._Run, "after_fence", refuses_late, 1),
     ("I8", diagnosis_module, "with_quorum", sees_nobody_serve, 1),
-    ("I2", seams, "_findings", without_hints, 0),
+    ("I2", seams, "_advice", without_hints, 0),
 ]
 
 
