@@ -415,6 +415,8 @@ def _policies(survey: Survey, expected: Expectation) -> CheckResult:
             away.append(host)
         elif container is None:
             wrong.append(_("{host} has no {noun} {name}", host=host, noun=noun_for(survey, node), name=name))
+        elif recreated_by_unit(node, container):
+            continue  # the unit sets the policy, whatever the run's own container had
         elif wanted is not None and container.restart_policy != wanted:
             wrong.append(
                 _(
@@ -424,7 +426,7 @@ def _policies(survey: Survey, expected: Expectation) -> CheckResult:
                     wanted=wanted,
                 )
             )
-        elif container.restart_policy in ("no", "") and not recreated_by_unit(node, container):
+        elif container.restart_policy in ("no", ""):
             none.append(host)
     told = _describe_policies(
         {host: named_container(survey, survey.node(host)) for host in expected.hosts},

@@ -185,7 +185,7 @@ def adopt(directory: Path) -> str:
     digest = hashlib.sha256(b"".join(hashlib.sha256(body).digest() for body in bodies.values())).hexdigest()
     label = f"{version[1]}+{digest[:8]}"
     if not _home(label).is_dir():
-        with _renamed_into(_home(label)) as tree:
+        with renamed_into(_home(label)) as tree:
             (tree / "usr/bin").mkdir(parents=True)
             for name, body in bodies.items():
                 (tree / "usr/bin" / name).write_bytes(body)
@@ -194,7 +194,7 @@ def adopt(directory: Path) -> str:
 
 
 def _copy_from_conda(package: str, programs: Sequence[str], target: Path) -> None:
-    with _renamed_into(target) as tree:
+    with renamed_into(target) as tree:
         prefix = tree.with_name("prefix")
         conda.install([package], prefix)
         (tree / "usr/bin").mkdir(parents=True)
@@ -255,7 +255,7 @@ def _indexed(sources: Sequence[apt.Source], names: Sequence[str]) -> Iterator[tu
 
 
 def _unpack_into(target: Path, packages: Sequence[bytes]) -> None:
-    with _renamed_into(target) as tree:
+    with renamed_into(target) as tree:
         for number, body in enumerate(packages):
             archive = tree.with_name(f"{number}.deb")
             archive.write_bytes(body)
@@ -263,7 +263,7 @@ def _unpack_into(target: Path, packages: Sequence[bytes]) -> None:
 
 
 @contextlib.contextmanager
-def _renamed_into(target: Path) -> Iterator[Path]:
+def renamed_into(target: Path) -> Iterator[Path]:
     """A place to fill beside the target, renamed at the end: what was killed leaves nothing that looks complete."""
     target.parent.mkdir(parents=True, exist_ok=True)
     place = Path(tempfile.mkdtemp(prefix=".new-", dir=target.parent))

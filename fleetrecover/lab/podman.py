@@ -7,8 +7,6 @@ root directory of its own for it, made once by debootstrap.
 from __future__ import annotations
 
 import shlex
-import shutil
-import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -16,7 +14,7 @@ from fleetrecover.errors import InputError
 from fleetrecover.lab import apt, image, rke, systemd
 from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.layout import HostSpec, LabState
-from fleetrecover.lab.packages import Progress, cache_directory
+from fleetrecover.lab.packages import Progress, cache_directory, renamed_into
 from fleetrecover.lab.services import SystemdHost
 from fleetrecover.lab.system import find_tool, run
 from fleetrecover.language import _
@@ -64,14 +62,9 @@ class Podman(SystemdHost):
                 _("no package mirror of this machine has Debian's {suite}, whose podman is new enough", suite=SUITE)
             )
         progress(_("building a Debian {suite} image with podman (a minute or two, first time only)", suite=SUITE))
-        root_directory().parent.mkdir(parents=True, exist_ok=True)
-        place = Path(tempfile.mkdtemp(prefix=".new-", dir=root_directory().parent))
-        try:
+        with renamed_into(root_directory()) as tree:
             wanted = f"--include={','.join(PACKAGES)}"
-            run([debootstrap, "--variant=minbase", wanted, SUITE, str(place / "tree"), mirror], timeout=900)
-            (place / "tree").rename(root_directory())
-        finally:
-            shutil.rmtree(place)
+            run([debootstrap, "--variant=minbase", wanted, SUITE, str(tree), mirror], timeout=900)
 
     def last(self, state: LabState, spec: HostSpec) -> str:
         """Become systemd."""

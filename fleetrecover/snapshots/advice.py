@@ -42,6 +42,8 @@ def advised_by(look: Callable[[], Catalogue], survey: Survey, diagnosis: Diagnos
         return diagnosis
     if diagnosis.open_run is not None and (diagnosis.open_run.pinned or restore_under_way(diagnosis.open_run)):
         return diagnosis
+    if not readable_log(survey) and any(node.data is not None and node.data.forbidden for node in survey.nodes):
+        return diagnosis  # the WALs may be intact, and a restore would discard their writes
     try:
         found = look()
     except FleetRecoverError as error:

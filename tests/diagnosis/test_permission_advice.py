@@ -13,17 +13,21 @@ import pytest
 from rich.console import Console
 
 from fleetrecover.cluster.certificates import read_certificate
+from fleetrecover.cluster.options import Remedy
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.commands.probes import parse_listing
 from fleetrecover.diagnosis.advice import engine_advice, missing_permission, permission_advice, refuse_without_rights
 from fleetrecover.diagnosis.finding import Severity
+from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.hosts import host_findings
 from fleetrecover.diagnosis.verification import Expectation, judge
 from fleetrecover.errors import Refused
 from fleetrecover.facts import DataDir, NodeFacts, Problem, Supervisor, SupervisorKind
 from fleetrecover.model import Fleet, Host, Result
 from fleetrecover.report.console import print_survey
+from fleetrecover.snapshots.advice import advised_by
+from fleetrecover.snapshots.catalogue import Catalogue
 from fleetrecover.snapshots.listing import list_snapshots
 from fleetrecover.snapshots.permissions import refuse_without_snapshots
 from tests.fakes.surveys import node, survey
@@ -74,6 +78,12 @@ def test_root_is_told_otherwise(case: str) -> None:
     refuse_without_rights([replace(node(1), data=replace(data(**lacks), who="root (uid 0)"))])
     refuse_without_rights([replace(node(1), data=None)])
     refuse_without_rights([row(1)])
+
+
+def test_no_snapshot_is_advised_in_place_of_data_that_may_not_be_read() -> None:
+    seen = survey(row(1, forbidden="/var/lib/etcd"))
+    blocked = Diagnosis(Verdict.UNDETERMINED, Remedy.BLOCKED, (), ())
+    assert advised_by(lambda: Catalogue(()), seen, blocked) == blocked
 
 
 def test_who_only_reads_need_not_write() -> None:

@@ -453,6 +453,8 @@ def test_what_a_unit_makes_anew_needs_no_restart_policy(policy: str) -> None:
     unit = Supervisor(SupervisorKind.UNIT, "etcd.service", line, active=True, service="simple", settings=True)
     seen = with_container(survey(serving(1, starters=(unit,))), "etcd1", restart_policy=policy)
     assert check("restart policies", seen) == CheckResult("restart policies", True, "no on etcd1", cure="")
+    of_the_runs_copy = Expectation(("etcd1",), {}, policies={"etcd1": "always"})
+    assert check("restart policies", seen, expected=of_the_runs_copy).ok
 
 
 def test_where_there_is_no_policy_to_tell_that_is_said() -> None:

@@ -290,10 +290,6 @@ def type_in(world: World, command: Command) -> Answer:
     return answer
 
 
-def _findings(answer: Answer, diagnosis: Diagnosis) -> None:
-    answer.hints += [(f.advice, f.node, f.code) for f in diagnosis.findings if f.advice]
-
-
 def _no_sleep(_seconds: float) -> None:
     """The worlds have no clock: what a wait is for has come, or does not come."""
 
@@ -329,7 +325,7 @@ def _diagnose(world: World, command: Command, answer: Answer) -> None:
 
 
 def _advice(answer: Answer, told: Conclusion) -> None:
-    _findings(answer, told.diagnosis)
+    answer.hints += [(f.advice, f.node, f.code) for f in told.diagnosis.findings if f.advice]
     answer.hints.append((told.next, None, "next"))
 
 
