@@ -83,7 +83,7 @@ def test_root_is_told_otherwise(case: str) -> None:
 def test_no_snapshot_is_advised_in_place_of_data_that_may_not_be_read() -> None:
     seen = survey(row(1, forbidden="/var/lib/etcd"))
     blocked = Diagnosis(Verdict.UNDETERMINED, Remedy.BLOCKED, (), ())
-    assert advised_by(lambda: Catalogue(()), seen, blocked) == blocked
+    assert advised_by(lambda: Catalogue((), None), seen, blocked) == blocked
 
 
 def test_who_only_reads_need_not_write() -> None:
