@@ -40,7 +40,7 @@ ODD_NODES: dict[str, tuple[dict[str, object], str, str]] = {
     "key with hyphens": ({"ssh-key-path": "k"}, "`ssh-key-path` is not an RKE node key", "ssh_key_path"),
     "user in capitals": ({"User": "core"}, "`User` is not an RKE node key", "user"),
     "another role": ({"role": ["ectd"]}, "the role `ectd` is not an RKE role", "etcd"),
-    "a role in capitals": ({"role": "Etcd"}, "the role `Etcd` is none", "etcd"),
+    "a role in capitals": ({"role": "Etcd"}, "the role `Etcd` is not an RKE role", "etcd"),
     "roles": ({"role": None, "roles": ["etcd"]}, "`roles` is not an RKE node key", "role"),
     "anything": ({"rack": 7}, "`rack` is not an RKE node key and was ignored\n", ""),
 }

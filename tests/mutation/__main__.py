@@ -1,7 +1,7 @@
 """`make mutants`: change one line at a time and see whether the unit tests notice.
 
 python -m tests.mutation --sample 400 --seed 1                  # of all that decides something
-python -m tests.mutation fleetrecover/decide/survivor.py --all  # every mutant of a file
+python -m tests.mutation fleetrecover/survivor/choice.py --all  # every mutant of a file
 python -m tests.mutation --again out/mutants.jsonl              # those that have lived, after a test was written for them
 """
 

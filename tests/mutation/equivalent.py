@@ -1,7 +1,7 @@
 """Mutants that change nothing that anybody could see: `equivalent.toml` lists them, each with its reason.
 
     [[mutant]]
-    file = "fleetrecover/decide/survivor.py"
+    file = "fleetrecover/survivor/choice.py"
     function = "choose_survivor"
     change = "a <= b  →  a < b"
     why = "both are never equal: …"

@@ -26,14 +26,14 @@ def told(tmp_path: Path, *words: str) -> tuple[int, str]:
 
 @pytest.mark.slow  # the type checker is started for those that live
 def test_mutants_are_killed(tmp_path: Path) -> None:
-    code, said = told(tmp_path, "fleetrecover/plain.py", "--sample", "20", "--tests", "tests/util/test_text.py")
+    code, said = told(tmp_path, "fleetrecover/util/text.py", "--sample", "20", "--tests", "tests/util/test_text.py")
     found = re.search(r"(\d+) of 20 mutants killed", said)
     assert found and code == int(found[1] != "20"), said
     assert int(found[1]) > 0, said
 
 
 def test_where_no_test_enters_it_says_so(tmp_path: Path) -> None:
-    code, said = told(tmp_path, "fleetrecover/decide/room.py", "--sample", "3", "--tests", "tests/util/test_text.py")
+    code, said = told(tmp_path, "fleetrecover/planning/space.py", "--sample", "3", "--tests", "tests/util/test_text.py")
     assert code != 0
     assert "no test enters any function of these files" in said
 
@@ -41,7 +41,7 @@ def test_where_no_test_enters_it_says_so(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_what_the_type_checker_refuses_is_not_left() -> None:
     """`make check` has both; the comments of the mutant's function are lost, and nothing else of the file."""
-    path = Path("fleetrecover/plain.py")
+    path = Path("fleetrecover/util/text.py")
     source = path.read_text()
     of = mutants(path, source)
     nothing = next(mutant for mutant in of if mutant.after == "return None" and mutant.before != "return None")
@@ -63,6 +63,8 @@ def test_it():
 @pytest.mark.slow
 def test_a_test_that_cannot_be_run_twice_kills_nothing(tmp_path: Path) -> None:
     (tmp_path / "test_once.py").write_text(ONCE)
-    code, said = told(tmp_path, "fleetrecover/plain.py", "--all", "--no-types", "--tests", f"{tmp_path}/test_once.py")
+    code, said = told(
+        tmp_path, "fleetrecover/util/text.py", "--all", "--no-types", "--tests", f"{tmp_path}/test_once.py"
+    )
     assert "fails without any mutant, so it judges none" in said
     assert code == 1 and re.search(r"^0 of \d+ mutants killed", said, re.MULTILINE), said

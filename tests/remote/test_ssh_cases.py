@@ -257,6 +257,12 @@ def test_it_is_as_ssh_has_it(tmp_path: Path, case: Case) -> None:
     assert {key: found[key] for key in case.right} == case.right
 
 
+@pytest.mark.skipif(not find_client(), reason="needs the ssh client")
+def test_a_hostname_outside_any_host_block_applies_to_each_host(tmp_path: Path) -> None:
+    case = Case("domain", "HostName %h.example.net\n", "e", {})
+    assert entry(tmp_path, case, find_client())["address"] == "e.example.net"
+
+
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)
 def test_without_a_client_it_is_the_same_or_refused(tmp_path: Path, case: Case) -> None:
     if case.needs_client:
