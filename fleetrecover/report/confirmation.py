@@ -23,7 +23,7 @@ from fleetrecover.util.run_names import short_id
 
 NAMED = 3
 """The maximum number of names listed. For more, only the count is shown."""
-_PRELIMINARY = ("open", "prepare", "quorum")
+_NO_CHANGE = ("open", "prepare", "quorum")
 """The stages that only record, check or wait."""
 
 
@@ -85,7 +85,7 @@ def _salvage(survey: Survey, plan: Plan) -> list[tuple[str, list[str]]]:
 
 def _changes(plan: Plan) -> str:
     if plan.method is None or plan.resumed:
-        changing = [stage for stage in plan.stages if stage.name not in _PRELIMINARY]
+        changing = [stage for stage in plan.stages if stage.name not in _NO_CHANGE]
         return joined("; ", (stage.title for stage in changing or (*plan.stages, *filter(None, [plan.closing]))))
     if plan.method.name == RESEED:
         return _("stop etcd, back up its data, install the data of {survivor}, start etcd", survivor=plan.survivor)

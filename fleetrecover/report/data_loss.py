@@ -7,18 +7,16 @@ from datetime import UTC, datetime
 
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.result import Diagnosis
+from fleetrecover.diagnosis.rules.replicas import POSSIBLE_LOSS
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _, counted, joined
 from fleetrecover.survivor.choice import CONDITION, Choice, ProofKind
 from fleetrecover.survivor.loss import LossWindow, loss_window
 
-WINDOW = "may-be-missing"
-"""The code of the findings that `data_loss` sums up."""
-
 
 def rests_on_survivor(diagnosis: Diagnosis) -> bool:
     """Return whether the cluster would be rebuilt from one member's data: now, or once the recovery is not blocked."""
-    return diagnosis.remedy is Remedy.RESET or any(finding.code == WINDOW for finding in diagnosis.findings)
+    return diagnosis.remedy is Remedy.RESET or any(finding.code == POSSIBLE_LOSS.code for finding in diagnosis.findings)
 
 
 def data_loss(survey: Survey, diagnosis: Diagnosis) -> list[str]:

@@ -13,6 +13,7 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.finding import Finding, Severity, type_of
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.instances import CRASH_LOOP
+from fleetrecover.diagnosis.rules.replicas import POSSIBLE_LOSS
 from fleetrecover.facts import Survey
 from fleetrecover.language import _, counted, formatted, joined, ngettext, term
 from fleetrecover.language.message import Message, map_fields
@@ -20,7 +21,6 @@ from fleetrecover.planning.conclusion import blocking_cause, non_voters, what_ne
 from fleetrecover.planning.plan import Plan
 from fleetrecover.report.confirmation import print_summary
 from fleetrecover.report.console import print_next, print_plan, print_survey
-from fleetrecover.report.data_loss import WINDOW
 from fleetrecover.report.fit import WHOLE, Cut, fitting, left_out, of_findings
 from fleetrecover.report.overview import (
     COLOURS,
@@ -113,7 +113,8 @@ def _beside_data_loss(diagnosis: Diagnosis) -> list[Finding]:
     return [
         finding
         for finding in _listed(diagnosis)
-        if not (summed_up and finding.code == WINDOW) and not (cause is not None and finding.message in cause.message)
+        if not (summed_up and finding.code == POSSIBLE_LOSS.code)
+        and not (cause is not None and finding.message in cause.message)
     ]
 
 

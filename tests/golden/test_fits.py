@@ -51,6 +51,9 @@ def test_what_is_left_out_is_shown_by_the_command_that_is_named(name: str) -> No
             continue
         short, whole = (say(situation, shlex.split(typed), *size).text for typed in (words, f"{words} -v"))
         assert "hidden. To see all" not in whole
-        assert len(whole) >= len(short) or "hidden. To see all" not in short
+        if any(node.reachable for node in situation.survey.nodes):
+            assert len(whole) >= len(short)
+        else:  # the short table fills its empty columns with dashes, so compare what follows it
+            assert whole.endswith(short.split("\n\n", 2)[2])
         if "hidden. To see all" in short:
             assert f"`fleetrecover {words} -v`" in re.sub(r"\s+", " ", short)

@@ -259,8 +259,8 @@ def test_it_is_as_ssh_has_it(tmp_path: Path, case: Case) -> None:
 
 @pytest.mark.skipif(not find_client(), reason="needs the ssh client")
 def test_a_hostname_outside_any_host_block_applies_to_each_host(tmp_path: Path) -> None:
-    case = Case("domain", "HostName %h.example.net\n", "e", {})
-    assert entry(tmp_path, case, find_client())["address"] == "e.example.net"
+    case = Case("literal", "HostName 10.1.1.1\n", "e", {})
+    assert entry(tmp_path, case, find_client())["address"] == "10.1.1.1"
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)

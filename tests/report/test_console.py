@@ -236,10 +236,11 @@ def test_every_failed_check_says_what_to_type_and_no_advice_is_repeated() -> Non
     for name in names:
         screen = Screen(100)
         console.print_judgement(screen.out, judgement(name))
+        screen.check()
         at = next(n for n, line in enumerate(screen.lines) if line.startswith(f"   FAIL {name:19} "))
         assert "→" in screen.lines[at + 1], name
     screen = Screen(100)
-    console.print_judgement(screen.out, judgement(*names))
+    console.print_judgement(screen.out, judgement(*names, "something new"))
     screen.check()
     advice = [line for line in screen.lines if "→" in line]
     assert len(advice) == len(set(advice))

@@ -95,7 +95,8 @@ def _alike(file: Path, base: Path, depth: int) -> bool:
         if "%" in raw or "$" in raw or keyword == "match" or keyword.startswith(("canonical", "proxy")) or depth > 1:
             return False
         words = _split(raw, place)
-        if keyword == "host" and words != ["*"]:
+        # A shared answer gets each host's own name as its HostName.
+        if keyword == "hostname" or (keyword == "host" and words != ["*"]):
             return False
         included = [base / without_tilde(word, "Include") for word in words] if keyword == "include" else []
         if not all(

@@ -239,8 +239,6 @@ class TargetResolver:
             found = self._shared.get(one, lambda: ask_client(self.client, self.config, one))
         except InputError:
             return ask_client(self.client, self.config, query)  # which names the host
-        if found.one("hostname") != one.host:  # a HostName outside any Host block, which may hold %h
-            return ask_client(self.client, self.config, query)
         values = {key: value for key, value in found.values.items() if key not in ("host", "controlpath")}
         return replace(found, values={**values, "hostname": (query.host,)})
 
