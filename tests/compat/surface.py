@@ -239,7 +239,9 @@ def exit_code_breaks(release: Release, old: dict[str, int]) -> Iterator[str]:
 
 def inventory(release: Release) -> dict[str, list[Any]]:
     """The keys of hosts.example.toml, also those that are commented out, each with values. Addresses are ones that are none."""
-    text = re.sub(r"^# (\w+ = )", r"\1", (release.source / "hosts.example.toml").read_text(), flags=re.M)
+    text = (release.source / "hosts.example.toml").read_text()
+    text = re.sub(r"^# \[.*\n(#.*\n)*", "", text, flags=re.M)  # optional tables
+    text = re.sub(r"^# (\w+ = )", r"\1", text, flags=re.M)
     example = tomllib.loads(re.sub(r"\d+(\.\d+){3}|(?<=@)[\w.-]+", "host.invalid", text))
     example["hosts"] = example["hosts"][0]
     tables = {name: table for name, table in example.items() if isinstance(table, dict)}
