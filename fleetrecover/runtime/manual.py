@@ -1,0 +1,126 @@
+"""Every command that advice prints for another program, and that changes something.
+
+Each public function is one kind of command. A lab test types each kind in a state that prints it, and
+`tests/runtime/test_manual.py` fails for a kind without such a test, or for a command that is spelled in a message.
+Before adding a kind, consider letting `recover` do the work.
+
+The functions return a line for a shell on the host, unless they say otherwise. `hand` spells the runtime's own verbs.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from fleetrecover.commands.paths import DEFAULT_DATA
+from fleetrecover.commands.shell import join, quote
+from fleetrecover.commands.supervisors import MARK
+from fleetrecover.commands.units import drop_in
+from fleetrecover.etcd.membership import hex_id
+from fleetrecover.facts import Container, DataDir
+from fleetrecover.runtime.base import ManualCommands
+
+
+def _all(*commands: str) -> str:
+    return " && ".join(dict.fromkeys(filter(None, commands)))
+
+
+def stop(hand: ManualCommands, name: str, *, for_good: bool = False) -> str:
+    """Stop an instance. With `for_good` it also stays stopped after a reboot."""
+    return _all(hand.no_autostart(name) if for_good else "", hand.stop(name))
+
+
+def set_autostart(hand: ManualCommands, name: str, *, on: bool) -> str:
+    """Make an instance start automatically, or keep it from doing so."""
+    return hand.autostart(name) if on else hand.no_autostart(name)
+
+
+def rename(hand: ManualCommands, *names: tuple[str, str]) -> str:
+    """Rename instances, in this order."""
+    return _all(*(hand.rename(old, new) for old, new in names))
+
+
+def remove(hand: ManualCommands, name: str, *, armed: bool = False) -> str:
+    """Remove a stopped instance. One that is `armed` first loses its restart policy."""
+    return _all(hand.no_autostart(name) if armed else "", hand.remove(name))
+
+
+def copy_out(hand: ManualCommands, name: str, path: str, to: str) -> str:
+    """Copy a directory out of an instance, which must not have been stopped: the kubelet then deletes its files."""
+    return hand.copy_out(name, path, to)
+
+
+def pull_image(hand: ManualCommands, image: str) -> str:
+    """Pull an image."""
+    return hand.get_image(image)
+
+
+def move_data(hand: ManualCommands, running: str | None, data: DataDir | None, suffix: str) -> str:
+    """Stop the `running` instance, if any, and rename the member's data and a separate WAL directory."""
+    return _all(hand.stop(running) if running else "", _move_member(data, suffix))
+
+
+def _move_member(data: DataDir | None, suffix: str) -> str:
+    places = [f"{data.real if data is not None else DEFAULT_DATA}/member", *([data.wal] if data and data.wal else [])]
+    return _all(*(join(("mv", place, f"{place}.{suffix}")) for place in places))
+
+
+def move_file(path: str, to: str) -> str:
+    """Rename a file or a directory."""
+    return join(("mv", path, to))
+
+
+def install_staged(work: str, data: str) -> str:
+    """Move the data that a reseed has staged in `work` into the empty data directory."""
+    return _all(join(("mv", f"{work}/member", f"{data}/member")), join(("rmdir", work)))
+
+
+def copy_files(paths: Sequence[str]) -> tuple[str, str]:
+    """Return the two ends of a pipe that copies files to another host, with their owner and mode."""
+    names = (path.lstrip("/") for path in paths)
+    return join(("tar", "-C", "/", "-ch", *names)), "tar -C / --numeric-owner -xp"
+
+
+def _etcdctl(hand: ManualCommands, instance: Container | None, words: str) -> str:
+    return hand.etcdctl(instance, words) if instance is not None else f"etcdctl {words}"
+
+
+def update_peer_urls(
+    hand: ManualCommands, instance: Container | None, urls: Iterable[tuple[int, Sequence[str]]]
+) -> str:
+    """Give members, by id, new peer URLs."""
+    updates = (f"member update {hex_id(member)} --peer-urls={quote(','.join(new))}" for member, new in urls)
+    return _all(*(_etcdctl(hand, instance, words) for words in updates))
+
+
+def cancel_downgrade(hand: ManualCommands, instance: Container | None) -> str:
+    """Cancel a downgrade."""
+    return _etcdctl(hand, instance, "downgrade cancel")
+
+
+def start_unit(name: str) -> str:
+    """Start a systemd unit."""
+    return join(("systemctl", "start", name))
+
+
+def disable_unit(name: str) -> str:
+    """Stop a systemd unit, and keep it from starting at boot."""
+    return join(("systemctl", "disable", "--now", name))
+
+
+def release_unit(name: str, *, start: bool) -> str:
+    """Remove the drop-in with which a run has blocked a unit."""
+    return _all(join(("rm", drop_in(name))), "systemctl daemon-reload", start_unit(name) if start else "")
+
+
+def switch_cron(file: str, off: str = "") -> str:
+    """Comment out the lines of a cron file that match the pattern `off`. Without one, restore all such lines."""
+    return join(("sed", "-i", f"/{off}/s/^/{MARK}/" if off else f"s/^{MARK}//", file))
+
+
+def rke_up() -> str:
+    """Reconcile an RKE cluster with cluster.yml; typed where that file is.
+
+    Print it only while a quorum of the listed hosts has data. RKE starts a listed host that has none with
+    `--initial-cluster-state=new`, and a majority of such hosts forms an empty cluster.
+    """
+    return "rke up"
