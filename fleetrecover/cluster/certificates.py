@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import base64
 import hashlib
+import re
 from collections.abc import Iterable
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -21,6 +23,7 @@ _FAULTS = {
     "empty": _("is empty"),
     "directory": _("is a directory, and should be a file"),
 }
+_PEM = re.compile(rb"-----BEGIN (?:X509 )?CERTIFICATE-----([^-]*)-----END")
 
 
 def read_certificate(found: CertificateBytes, now: datetime) -> Certificate:
@@ -34,14 +37,14 @@ def read_certificate(found: CertificateBytes, now: datetime) -> Certificate:
             return _unread(found, _("holds no certificate in PEM"), faults)
         return _unread(found, _("the file is not there, or cannot be read"), faults)
     try:
-        cert = x509.load_pem_x509_certificate(found.cert)
+        cert, unchanged = _load(found.cert)[0]
         names = _names(cert)
         public = cert.public_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
     except (ValueError, UnsupportedAlgorithm) as error:
         return _unread(found, _("no certificate in PEM: {error}", error=error), faults)
     common = cert.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
     digest = hashlib.sha256(public).hexdigest()
-    issuers = _issuers(cert, found.ca) if found.ca else None
+    issuers = _issuers(cert, found.ca) if found.ca and unchanged else None
     return Certificate(
         path=path,
         subject=str(common[0].value) if common else cert.subject.rfc4514_string(),
@@ -56,6 +59,36 @@ def read_certificate(found: CertificateBytes, now: datetime) -> Certificate:
         ca=found.files.ca,
         faults=faults,
     )
+
+
+def _load(pem: bytes) -> list[tuple[x509.Certificate, bool]]:
+    """Return each certificate of a file, and whether it was loaded unchanged. Raises ValueError if there is none.
+
+    The CAs of RKE and k3s have the serial number 0, which etcd accepts and `cryptography` has deprecated. Such a number
+    is made positive first. The certificate's name, key and dates still serve, but its own signature no longer verifies.
+    """
+    found = []
+    for block in _PEM.findall(pem):
+        der = base64.b64decode(block)
+        usable = _with_positive_serial(der)
+        found.append((x509.load_der_x509_certificate(usable), usable == der))
+    if not found:
+        raise ValueError("no CERTIFICATE block")
+    return found
+
+
+def _with_positive_serial(der: bytes) -> bytes:
+    """Replace the first byte of a serial number that is zero or negative (RFC 5280, section 4.1)."""
+    at = 0
+    try:
+        for __ in ("Certificate", "TBSCertificate"):
+            at += 2 + (der[at + 1] & 0x7F if der[at + 1] & 0x80 else 0)
+        if der[at] == 0xA0:  # the optional version
+            at += 2 + der[at + 1]
+        serial = der[at + 2 : at + 2 + der[at + 1]]
+    except IndexError:
+        return der
+    return der if int.from_bytes(serial, signed=True) > 0 else der[: at + 2] + b"\x01" + der[at + 3 :]
 
 
 def _faults(found: CertificateBytes) -> tuple[FileFault, ...]:
@@ -117,11 +150,11 @@ def _names(cert: x509.Certificate) -> tuple[str, ...]:
 def _issuers(cert: x509.Certificate, bundle: bytes) -> tuple[x509.Certificate, ...] | None:
     """Return the certificates in the bundle that signed `cert`; None if the bundle cannot be parsed."""
     try:
-        authorities = x509.load_pem_x509_certificates(bundle)
+        authorities = _load(bundle)
     except ValueError:
         return None
     found = []
-    for authority in authorities:
+    for authority, __ in authorities:
         try:
             cert.verify_directly_issued_by(authority)
         except (ValueError, TypeError, InvalidSignature, UnsupportedAlgorithm):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import datetime
 import ipaddress
+import ssl
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -34,17 +35,17 @@ class SshKey:
 
 
 class Authority:
-    """A certificate authority that lives as long as the lab is being made."""
+    """A certificate authority that lives as long as the lab is being made. Its serial number is 0, as in RKE and k3s."""
 
     def __init__(self, name: str = "kube-ca") -> None:
         self._key = ec.generate_private_key(ec.SECP256R1())
         self._name = _name(name)
-        builder = _builder(self._name, self._name, self._key.public_key())
+        builder = _builder(self._name, self._name, self._key.public_key(), serial=1)
         builder = builder.add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
         builder = builder.add_extension(_usage(sign_certificates=True), critical=True)
         self._identifier = x509.SubjectKeyIdentifier.from_public_key(self._key.public_key())
         builder = builder.add_extension(self._identifier, critical=False)
-        self.certificate = builder.sign(self._key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
+        self.certificate = _with_serial_zero(builder.sign(self._key, hashes.SHA256()), self._key)
 
     @property
     def key(self) -> bytes:
@@ -56,7 +57,7 @@ class Authority:
         key = ec.generate_private_key(ec.SECP256R1())
         names: list[x509.GeneralName] = [x509.IPAddress(ipaddress.ip_address(address)) for address in addresses]
         names += [x509.DNSName(hostname) for hostname in hostnames]
-        builder = _builder(_name(name, organization), self._name, key.public_key())
+        builder = _builder(_name(name, organization), self._name, key.public_key(), x509.random_serial_number())
         builder = builder.add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         builder = builder.add_extension(_usage(sign_certificates=False), critical=True)
         usages = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
@@ -67,6 +68,16 @@ class Authority:
         builder = builder.add_extension(issuer, critical=False)
         certificate = builder.sign(self._key, hashes.SHA256())
         return Pair(certificate.public_bytes(serialization.Encoding.PEM), _pem(key))
+
+
+def _with_serial_zero(certificate: x509.Certificate, key: ec.EllipticCurvePrivateKey) -> bytes:
+    """Change the serial number from 1 to 0 and sign again, as PEM. `cryptography` does not build such a certificate."""
+    version = bytes.fromhex("a003020102")
+    signed = certificate.tbs_certificate_bytes.replace(version + b"\x02\x01\x01", version + b"\x02\x01\x00", 1)
+    signature = b"\x00" + key.sign(signed, ec.ECDSA(hashes.SHA256()))
+    ecdsa_with_sha256 = bytes.fromhex("300a06082a8648ce3d040302")
+    body = signed + ecdsa_with_sha256 + bytes((0x03, len(signature))) + signature
+    return ssl.DER_cert_to_PEM_cert(b"\x30\x82" + len(body).to_bytes(2) + body).encode()
 
 
 def _pem(key: ec.EllipticCurvePrivateKey) -> bytes:
@@ -90,13 +101,15 @@ def _name(common: str, organization: str = "") -> x509.Name:
     return x509.Name([*group, x509.NameAttribute(NameOID.COMMON_NAME, common)])
 
 
-def _builder(subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePublicKey) -> x509.CertificateBuilder:
+def _builder(
+    subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePublicKey, serial: int
+) -> x509.CertificateBuilder:
     return (
         x509.CertificateBuilder()
         .subject_name(subject)
         .issuer_name(issuer)
         .public_key(key)
-        .serial_number(x509.random_serial_number())
+        .serial_number(serial)
         .not_valid_before(NOT_BEFORE)
         .not_valid_after(NOT_AFTER)
     )

@@ -14,6 +14,7 @@ from fleetrecover.cluster.certificates import files_missing, read_certificate
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.diagnosis.rules.certificates import expired_quorum_finding, file_findings, validity_findings
 from fleetrecover.facts import Certificate, FileFault
+from fleetrecover.lab.pki import NOT_AFTER, Authority
 from tests.diagnosis.builders import off
 from tests.fakes.surveys import TAKEN, node, survey
 
@@ -105,3 +106,16 @@ def test_certificates_block_where_too_few_at_hand_are_accepted(
     there = [node(number, certificates=(each,)) for number, each in enumerate(held, 1)]
     found = expired_quorum_finding(survey(*there, *(off(8 + number) for number in range(silent))))
     assert (found.node if found else None) == told
+
+
+@pytest.mark.filterwarnings("error")
+def test_a_ca_with_the_serial_number_zero_is_checked_when_cryptography_rejects_it() -> None:
+    authority, other = Authority(), Authority()
+    with pytest.raises((Warning, ValueError), match="serial"):
+        x509.load_pem_x509_certificate(authority.certificate)
+    issued = authority.issue("n", ["10.0.0.1"], []).certificate
+    assert read(issued, other.certificate + authority.certificate).ca_matches is True
+    assert read(issued, other.certificate).ca_matches is False
+    assert read(issued, authority.certificate, at=NOT_AFTER + DAY).ca_ended == "2049-01-01T00:00:00Z"
+    itself = read(authority.certificate, authority.certificate)
+    assert (itself.subject, itself.problem, itself.ca_matches) == ("kube-ca", None, None)

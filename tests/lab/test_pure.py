@@ -16,6 +16,8 @@ from cryptography import x509
 from hypothesis import given
 from hypothesis import strategies as st
 
+from fleetrecover.cluster.certificates import read_certificate
+from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.errors import InputError
 from fleetrecover.lab import (
     apt,
@@ -272,7 +274,8 @@ class TestCertificates:
         authority = pki.Authority()
         pair = authority.issue("kube-etcd", ["10.0.0.1", "127.0.0.1"], ["node1", "localhost"])
         certificate = x509.load_pem_x509_certificate(pair.certificate)
-        certificate.verify_directly_issued_by(x509.load_pem_x509_certificate(authority.certificate))
+        files = CertificateBytes(CertificateFiles("c", "", "ca"), pair.certificate, authority.certificate, None)
+        assert read_certificate(files, pki.NOT_BEFORE).ca_matches
         names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
         assert [str(address) for address in names.get_values_for_type(x509.IPAddress)] == ["10.0.0.1", "127.0.0.1"]
         assert names.get_values_for_type(x509.DNSName) == ["node1", "localhost"]
