@@ -7,6 +7,7 @@ journal and the backup directory with `recover`, so `undo` and `clean` also work
 from __future__ import annotations
 
 import json
+import posixpath
 import re
 import secrets
 import time
@@ -68,9 +69,17 @@ from fleetrecover.remote import look_at
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.snapshots.bucket import DOWNLOADS, BucketStore, obtain_url
-from fleetrecover.snapshots.catalogue import S3, select
+from fleetrecover.snapshots.catalogue import S3, SnapshotState, named_time, select
 from fleetrecover.snapshots.from_member import MemberFetcher, named_member
-from fleetrecover.snapshots.listing import bucket_problem, hosts_by_name, list_snapshots, local_file, named_by_path
+from fleetrecover.snapshots.kubernetes import read_content
+from fleetrecover.snapshots.listing import (
+    bucket_problem,
+    hosts_by_name,
+    list_path,
+    list_snapshots,
+    local_file,
+    named_by_path,
+)
 from fleetrecover.snapshots.store import obtain, obtain_local
 from fleetrecover.snapshots.transfer import Obtained, Progress, silent
 from fleetrecover.survey.collect import take_survey
@@ -128,6 +137,17 @@ def restore(means: RestoreEnvironment, wanted: RestoreOptions) -> RestoreReport:
     """Restore. Raises InputError, Refused, Undetermined before anything was changed; StoppedPartWay, CheckFailed after."""
     with scratch() as directory:
         return carry_out(_Restore(means, _Looker(means, wanted, directory)), means)
+
+
+def preview(means: RestoreEnvironment, wanted: RestoreOptions) -> tuple[Survey, RestorePlan]:
+    """Make every check before the prompt and return the plan, changing nothing. An available cluster is no obstacle."""
+    with scratch() as directory:
+        flow = _Restore(means, _Looker(means, replace(wanted, replace_living=True), directory))
+        seen = flow.look(None)
+        plan = replace(seen.plan, lost_objects=flow.list_losses(seen))
+    if seen.survey.healthy and not (wanted.replace_living or plan.resumed):
+        plan = replace(plan, notes=(*plan.notes, _("the cluster is available, so the restore needs --replace-living")))
+    return seen.survey, plan
 
 
 @dataclass(frozen=True)
@@ -326,7 +346,9 @@ class _Looker:
             self.file = members.database(*member)
         else:
             name, self.file = self.from_stores(note, self.directory)
-        content = self.file.content
+        content, values = self.file.content, read_content(self.file.path)
+        named = named_time(posixpath.basename(self.file.name)) if sent is None and member is None else None
+        taken = named.timestamp() if named else values.renewed
         self.chosen = ChosenSnapshot(
             name,
             content.identity,
@@ -339,6 +361,10 @@ class _Looker:
             content.cluster_version,
             content.index,
             content.compact_revision,
+            taken=taken or self.file.modified or None,
+            by_file_time=taken is None,
+            unchecked=content.state is SnapshotState.UNCHECKED,
+            encrypted=values.encrypted,
         )
         return self.chosen
 
@@ -349,15 +375,18 @@ class _Looker:
             return str(path), obtain_local(path, directory)
         if self.wanted.snapshot.startswith(S3):
             return self.wanted.snapshot, obtain_url(fleet, transport, self.wanted.snapshot, directory, progress)
-        by_hash = re.fullmatch("[0-9a-f]{8,64}", self.wanted.snapshot)  # only a download tells an object's hash
-        found = list_snapshots(
-            fleet, transport, self.wanted.local, progress=progress, downloads=DOWNLOADS if by_hash else 0
-        )
+        name, found = self.wanted.snapshot, list_path(fleet, transport, self.wanted.snapshot, progress)
+        listed = posixpath.basename(posixpath.normpath(name))
+        if not found.rows:
+            by_hash = re.fullmatch("[0-9a-f]{8,64}", name)  # only a download tells an object's hash
+            found = list_snapshots(
+                fleet, transport, self.wanted.local, progress=progress, downloads=DOWNLOADS if by_hash else 0
+            )
+            name = listed = named_by_path(found, name, fleet.etcd.snapshots)
         if problem := bucket_problem(found):
             self.means.events.note(_("the bucket is not searched: {problem}", problem=problem))
-        name = named_by_path(found, self.wanted.snapshot, fleet.etcd.snapshots)
         noted = str(note["identity"]) if note is not None and note.get("snapshot") == name else None
-        row = select(found, noted if noted and any(row.first.identity == noted for row in found.rows) else name)
+        row = select(found, noted if noted and any(row.first.identity == noted for row in found.rows) else listed)
         bucket = BucketStore(fleet.s3, progress, transport) if fleet.s3 else None
         return name, obtain(row, hosts_by_name(fleet.hosts), transport, directory, progress, bucket)
 
@@ -584,4 +613,4 @@ class _Run:
         raise AssertionError("unreachable")
 
 
-__all__ = ["RestoreEnvironment", "RestoreOptions", "RestoreReport", "restore"]
+__all__ = ["RestoreEnvironment", "RestoreOptions", "RestoreReport", "preview", "restore"]

@@ -23,7 +23,8 @@ class ChosenSnapshot:
     in bytes.
 
     `members` and `cluster_version` ("3.5.0") describe the cluster that it was taken from. `index` is the last applied
-    entry.
+    entry. `taken` is in Unix seconds, and `by_file_time` says that it is only the file's time, which a copy changes.
+    `unchecked` marks a database without a checksum. `encrypted` counts Kubernetes' objects by their encryption key.
     """
 
     name: str
@@ -37,6 +38,10 @@ class ChosenSnapshot:
     cluster_version: str = ""
     index: int = 0
     compact_revision: int = -1
+    taken: float | None = None
+    by_file_time: bool = False
+    unchecked: bool = False
+    encrypted: Mapping[str, int] = field(default_factory=dict, hash=False)
 
 
 @dataclass(frozen=True)

@@ -180,12 +180,19 @@ def add_notes(ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts], b
     if gone and not job.note:
         ctx.notes.append(_("{gone} will no longer be a member", gone=", ".join(gone)))
     were = {member.name for member in job.inputs.chosen.members}
-    if were and were != members:
+    if were - {""} and were != members:
         ctx.notes.append(
-            _("when the snapshot was taken, the members were {previous}", previous=", ".join(sorted(were)))
+            _("when the snapshot was taken, the members were {previous}", previous=", ".join(sorted(were - {""})))
         )
     if is_from_other_cluster(ctx.survey, job.inputs):
         ctx.notes.append(_("the snapshot is from ANOTHER CLUSTER, and replaces this cluster's data"))
+    if job.inputs.chosen.unchecked:
+        ctx.notes.append(
+            _(
+                "this copy of a database has no checksum. Every page is intact, but damage inside a value cannot be "
+                "detected, and writes that were only in the WAL are missing"
+            )
+        )
     if job.inputs.chosen.auth:
         ctx.notes.append(
             _("authentication is enabled in this snapshot: users, roles and passwords are restored as they were then")

@@ -12,14 +12,24 @@ from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.facts import RESEED, Survey
 from fleetrecover.language import _, counted, formatted, joined, term
 from fleetrecover.planning.plan import Plan
-from fleetrecover.planning.restore_inputs import RestorePlan
+from fleetrecover.planning.restore_inputs import ChosenSnapshot, RestorePlan
 from fleetrecover.report.data_loss import data_loss
 from fleetrecover.report.losses import prompt_rows
 from fleetrecover.report.overview import COLOURS, print_labelled
 from fleetrecover.report.revision import revision_summary
 from fleetrecover.report.tables import prose
-from fleetrecover.steps import AdoptSeed, Fence, StopNeighbours, StopUnit
+from fleetrecover.steps import (
+    AddMember,
+    AdoptSeed,
+    Fence,
+    KeepData,
+    RemoveMember,
+    StopNeighbours,
+    StopUnit,
+    UpdateMember,
+)
 from fleetrecover.util.run_names import short_id
+from fleetrecover.util.timestamps import iso
 
 NAMED = 3
 """The maximum number of names listed. For more, only the count is shown."""
@@ -94,6 +104,8 @@ def _changes(plan: Plan) -> str:
 
 def _rollback(plan: Plan) -> str:
     if not plan.undoable and plan.remedy is Remedy.REPAIR:
+        if not any(isinstance(step, AddMember | KeepData | RemoveMember | UpdateMember) for step in plan.steps):
+            return _("not needed")
         return _("not possible (the data of a replaced member is backed up)")
     if not plan.undoable:
         return _("not possible once there is a quorum (no data is deleted)")
@@ -133,6 +145,7 @@ def restore_word(survey: Survey, plan: RestorePlan) -> tuple[tuple[str, str], ..
                 targets=_names(plan.targets, "host"),
             ),
         ),
+        (_("Taken"), _taken(chosen)),
         (
             _("Data loss"),
             lost + (_(" (at least {revisions})", revisions=counted(behind, "revision")) if behind > 0 else ""),
@@ -144,6 +157,12 @@ def restore_word(survey: Survey, plan: RestorePlan) -> tuple[tuple[str, str], ..
             _("`fleetrecover undo {run}` (discards writes made after the restore)", run=short_id(plan.run)),
         ),
     )
+
+
+def _taken(chosen: ChosenSnapshot) -> str:
+    if chosen.taken is None:
+        return _("unknown")
+    return _("{time} (the file's time)", time=iso(chosen.taken)) if chosen.by_file_time else iso(chosen.taken)
 
 
 def _names(names: Sequence[str], noun: str) -> str:

@@ -8,7 +8,7 @@ from typing import Any
 from rich.console import Console
 
 from fleetrecover.cluster.losses import OTHER, Losses
-from fleetrecover.language import _, counted, formatted, joined, term
+from fleetrecover.language import _, counted, formatted, joined, ngettext, term
 from fleetrecover.records.documents import losses_document
 from fleetrecover.report.tables import prose
 
@@ -17,6 +17,8 @@ SHOWN = 4
 """The number of groups that a summary line names."""
 _DERIVED = ("pods", "replicasets", "endpoints", "endpointslices", "controllerrevisions")
 """Kinds that controllers recreate. A summary names the others first."""
+_PRECIOUS = ("secrets", "namespaces", "persistentvolumes", "persistentvolumeclaims")
+"""Kinds that are hardest to make again. A summary names them first."""
 
 COLUMNS = (_("effect"), _("kind"), _("namespace or prefix"), _("names"))
 
@@ -81,7 +83,9 @@ def heading(losses: Document) -> str:
 
 
 def _sentence(groups: Sequence[Document], total: int) -> str:
-    shown = sorted(groups, key=lambda group: (group["kind"] in _DERIVED, -group["count"]))[:SHOWN]
+    shown = sorted(
+        groups, key=lambda group: (group["kind"] in _DERIVED, group["kind"] not in _PRECIOUS, -group["count"])
+    )[:SHOWN]
     places: dict[str, list[str]] = {}
     for group in shown:
         place = (
@@ -94,7 +98,11 @@ def _sentence(groups: Sequence[Document], total: int) -> str:
         places.setdefault(place, []).append(_amount(group["count"], group["kind"]))
     parts = [", ".join(amounts) + place for place, amounts in places.items()]
     if more := total - sum(group["count"] for group in shown):
-        parts.append(_("{more:,} more (-v lists them)", more=more) if parts else counted(more, "object"))
+        parts.append(
+            ngettext("{more:,} more object (-v lists it)", "{more:,} more objects (-v lists them)", more, more=more)
+            if parts
+            else counted(more, "object")
+        )
     return joined("; ", parts)
 
 

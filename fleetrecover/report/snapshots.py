@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any
 
 from rich.console import Console
 
 from fleetrecover.language import _, counted, joined, term
-from fleetrecover.records.documents import SCHEMA, checks_document, losses_field
+from fleetrecover.records.documents import SCHEMA, checks_document, losses_field, stages_document
 from fleetrecover.report.confirmation import restore_word
 from fleetrecover.report.console import print_follow_up, print_lines, print_stages, print_times, print_verification
 from fleetrecover.report.fit import Cut, fitting
@@ -230,6 +231,28 @@ def print_restore_plan(out: Console, survey: Survey, plan: RestorePlan, *, comma
         print_lines(to, restore_word(survey, plan))
 
     fitting(out, show, iter(()) if commands else iter((Cut(steps=True),)))
+
+
+def preview_document(survey: Survey, plan: RestorePlan) -> dict[str, Any]:
+    """Return the document of `snapshot restore --dry-run --json`."""
+    chosen = plan.chosen
+    return {
+        "schema": SCHEMA,
+        "cluster": plan.cluster,
+        "outcome": "dry-run",
+        "snapshot": {
+            "name": chosen.name,
+            "sha256": chosen.identity,
+            "revision": chosen.revision,
+            "taken": f"{datetime.fromtimestamp(chosen.taken, UTC):%Y-%m-%dT%H:%M:%SZ}" if chosen.taken else None,
+            "checksum": not chosen.unchecked,
+        },
+        "members": list(plan.targets),
+        "left_out": dict(plan.left_out),
+        "notes": list(plan.notes),
+        **losses_field(plan.lost_objects),
+        **stages_document(survey, plan.stages),
+    }
 
 
 def print_restored(out: Console, report: RestoreReport, *, whole: bool = False) -> None:

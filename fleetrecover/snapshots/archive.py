@@ -5,15 +5,20 @@ The zip has one entry with the absolute name `/backup/NAME`. It may have a secon
 which holds secrets and is never read here. RKE's restore looks for exactly `/backup/NAME` in `NAME.zip`, so it cannot
 use a renamed zip (rke-tools, main.go, AddFileToZip and decompressFile).
 
+People also keep copies of `member/snap/db`: compressed with gzip, bzip2 or xz, or in a zip or tar of the data directory.
+
 Names in an archive are only compared, never used as paths. The output is bounded by the size that the archive declares
 and by a limit, and must start like an etcd database.
 """
 
 from __future__ import annotations
 
+import bz2
+import lzma
 import posixpath
 import re
 import struct
+import tarfile
 import zipfile
 import zlib
 from collections.abc import Callable, Iterator
@@ -48,11 +53,17 @@ class ArchiveKind(StrEnum):
     GZ_ZIP = _("gz, in fact zip")
     GZIP = "gzip"
     RAW = _("raw database")
+    BZIP2 = "bzip2"
+    XZ = "xz"
+    TAR = "tar"
 
     @property
     def packed(self) -> bool:
         """Whether the database must be extracted."""
-        return self in (ArchiveKind.ZIP, ArchiveKind.GZ_ZIP, ArchiveKind.GZIP)
+        return self not in (ArchiveKind.BARE, ArchiveKind.RAW)
+
+
+_COMPRESSED = {b"\x1f\x8b": ArchiveKind.GZIP, b"BZh": ArchiveKind.BZIP2, b"\xfd7zXZ\0": ArchiveKind.XZ}
 
 
 @dataclass(frozen=True)
@@ -85,10 +96,15 @@ def recognise(head: bytes, size: int, name: str, *, source: str = "") -> Archive
         return ArchiveKind.GZ_ZIP if name.endswith(".gz") else ArchiveKind.ZIP
     if head.startswith(b"PK\x05\x06"):
         raise FormatError(_("the zip is empty"), source=source)
-    if head.startswith(b"\x1f\x8b"):
-        return ArchiveKind.GZIP
+    for magic, kind in _COMPRESSED.items():
+        if head.startswith(magic):
+            return kind
+    if head.startswith(b"\x28\xb5\x2f\xfd"):
+        raise FormatError(_("zstd is not supported: decompress it first"), source=source)
     if is_database(head):
         return ArchiveKind.BARE if has_trailer(size) else ArchiveKind.RAW
+    if name.endswith(".tar"):  # A tar's magic number is beyond HEAD.
+        return ArchiveKind.TAR
     if not any(head):
         raise FormatError(_("it begins with zeros: the write was incomplete, or a disk has failed"), source=source)
     raise FormatError(_("neither an etcd database nor a zip of one"), source=source)
@@ -126,9 +142,43 @@ def unpack(
     file.seek(0)
     if kind in (ArchiveKind.ZIP, ArchiveKind.GZ_ZIP):
         return _unpack_zip(file, sink, name, kind, min(limit, MAX_SIZE), progress)
-    chunks = _gunzip(file, name) if kind is ArchiveKind.GZIP else _chunks(file)
-    written = _write(chunks, sink, name, min(limit, MAX_SIZE), progress)
-    return Unpacked(kind, written)
+    if kind.packed:
+        start = next((chunk for chunk in _decompressed(file, kind, name) if chunk), b"")
+        file.seek(0)
+        kind = ArchiveKind.TAR if start[257:262] == b"ustar" and not is_database(start) else kind
+    chunks = _untar(file, name) if kind is ArchiveKind.TAR else _decompressed(file, kind, name)
+    return Unpacked(kind, _write(chunks, sink, name, min(limit, MAX_SIZE), progress))
+
+
+def _decompressed(file: IO[bytes], kind: ArchiveKind, source: str) -> Iterator[bytes]:
+    if kind not in (ArchiveKind.BZIP2, ArchiveKind.XZ):
+        yield from _gunzip(file, source) if kind is ArchiveKind.GZIP else _chunks(file)
+        return
+    try:
+        with bz2.open(file) if kind is ArchiveKind.BZIP2 else lzma.open(file) as stream:
+            yield from _chunks(stream)
+    except (OSError, EOFError, lzma.LZMAError) as error:
+        raise FormatError(_("damaged {kind}: {error}", kind=kind.value, error=error), source=source) from error
+
+
+def _untar(file: IO[bytes], source: str) -> Iterator[bytes]:
+    """Yield the only database in a tar. A `.snap.db` is one that a leader was sending, and does not count."""
+    found = False
+    try:
+        with tarfile.open(fileobj=file, mode="r:*") as archive:
+            for entry in archive:
+                stream = archive.extractfile(entry) if entry.isfile() and not entry.name.endswith(".snap.db") else None
+                if stream is None or not is_database(head := stream.read(HEAD)):
+                    continue
+                if found:
+                    raise FormatError(_("the tar has several databases: extract the one to restore"), source=source)
+                found = True
+                yield head
+                yield from _chunks(stream)
+            while archive.fileobj.read(_CHUNK):  # The compression's checksum is verified at the end of the stream.
+                continue
+    except (tarfile.TarError, OSError, EOFError, zlib.error, lzma.LZMAError) as error:
+        raise FormatError(_("damaged {kind}: {error}", kind="tar", error=error), source=source) from error
 
 
 def _chunks(file: IO[bytes]) -> Iterator[bytes]:
@@ -213,17 +263,19 @@ def _entry_chunks(stream: IO[bytes], entry: zipfile.ZipInfo, source: str) -> Ite
 def choose_entry(entries: list[zipfile.ZipInfo], source: str) -> zipfile.ZipInfo:
     """Return the snapshot's entry. Raises FormatError unless the zip has the layout that RKE and Rancher write.
 
-    Exactly one of `/backup/NAME`, `backup/NAME` and `NAME` must be present. A `.rkestate` entry is ignored.
+    Exactly one of `/backup/NAME`, `backup/NAME` and `NAME` must be present. A `.rkestate` entry is ignored. In a zip of a
+    data directory, only `snap/db` counts.
     """
     if len(entries) > MAX_ENTRIES:
         raise FormatError(_("a zip with {count} entries is not a snapshot", count=len(entries)), source=source)
     found: list[zipfile.ZipInfo] = []
+    copies = [entry for entry in entries if f"/{entry.orig_filename}".endswith("/snap/db")]
     for entry in entries:
         path = entry.orig_filename
         # Neither RKE nor Rancher writes such a name, so the archive was made or changed by something else.
         if "\0" in path or "\\" in path or ".." in path.split("/"):
             raise FormatError(_("unsafe zip: the entry {path!r} points outside the archive", path=path), source=source)
-        if path.endswith("/"):
+        if path.endswith("/") or copies:
             continue
         folder, base = posixpath.split(path)
         if base.endswith(".rkestate") and folder in ("/etc/kubernetes", "etc/kubernetes", ""):
@@ -233,6 +285,7 @@ def choose_entry(entries: list[zipfile.ZipInfo], source: str) -> zipfile.ZipInfo
                 _("unsafe zip: the entry {path!r} does not belong in a snapshot", path=path), source=source
             )
         found.append(entry)
+    found += copies
     if not found:
         raise FormatError(_("there is no snapshot in the zip"), source=source)
     if len(found) > 1:

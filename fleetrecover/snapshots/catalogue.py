@@ -36,7 +36,7 @@ class SnapshotState(StrEnum):
     """Whether a snapshot file can be restored."""
 
     WHOLE = "whole"
-    UNCHECKED = _("no checksum")  # a raw database: restore needs --skip-hash-check, and it may lag behind its log
+    UNCHECKED = _("no checksum")  # a copy of a database, which may lag behind its WAL
     DAMAGED = "damaged"
     UNREADABLE = "unreadable"
     NOT_READ = _("not checked")  # an object in a bucket that was not downloaded
@@ -216,7 +216,7 @@ def loss(row: SnapshotRow, best: LatestData | None) -> RestoreLoss | None:
 
 
 def select(catalogue: Catalogue, wanted: str) -> SnapshotRow:
-    """Return the row for a name. Raises InputError for none or several, and Refused if it is not intact.
+    """Return the row for a name. Raises InputError for none or several, and Refused if it is damaged.
 
     RKE takes a snapshot on every node, with one name and different contents. The name alone selects the one with the
     most data, which `SnapshotRow.first` shows. `NAME@NODE` selects that node's.
@@ -232,8 +232,8 @@ def select(catalogue: Catalogue, wanted: str) -> SnapshotRow:
     ]
     if not matching:
         raise InputError(_("there is no snapshot called {wanted}", wanted=wanted), hint=_near(catalogue, name))
-    whole = [row for row in matching if row.state is SnapshotState.WHOLE]
-    whole = whole or [row for row in matching if row.state is SnapshotState.NOT_READ]  # verified after its download
+    usable = (SnapshotState.WHOLE, SnapshotState.NOT_READ, SnapshotState.UNCHECKED)  # the last two are checked later
+    whole = next((rows for state in usable if (rows := [row for row in matching if row.state is state])), None)
     if not whole:
         row = matching[0]
         raise Refused(
@@ -282,6 +282,11 @@ RESTORE_LATEST = RESTORE_INSTEAD.variant(
     N_("`{restore}` restores the latest"),
 )
 
+_RESTORE_COPY = RESTORE_INSTEAD.variant(
+    N_("no WAL is readable; the latest backup is a copy of a database without a checksum: {snapshot}"),
+    N_("`{restore}` checks every page and restores it"),
+)
+
 SNAPSHOT_AHEAD = FindingType(
     "snapshot-ahead",
     Severity.WARNING,
@@ -297,6 +302,9 @@ def snapshot_finding(catalogue: Catalogue, *, log_readable: bool) -> Finding | N
     """
     whole = [row for row in catalogue.rows if row.state is SnapshotState.WHOLE and row.first.revision is not None]
     if not whole:
+        copy = next((row for row in catalogue.rows if row.state is SnapshotState.UNCHECKED), None)
+        if copy is not None and not log_readable:
+            return _RESTORE_COPY.on(None, snapshot=_told(copy), restore=Rerun(("snapshot", "restore", copy.names[0])))
         return None if log_readable else NOTHING_TO_RESTORE.on(None)
     row = max(whole, key=lambda each: (each.first.revision or 0, each.time))
     restore = suggest("`{restore}` restores it", restore=Rerun(("snapshot", "restore", row.names[0])))

@@ -1,12 +1,12 @@
 """Use the database of a member that can no longer run as a snapshot. It is read in place and not changed.
 
-It is named by its location, `NODE:/var/lib/etcd/member/snap/db`. It has no checksum, so it is hashed on the node,
-checked on arrival, and given that hash as the trailer that etcd appends to a snapshot (see `etcd/snapshot.py`). bbolt
+It is named by its location, `NODE:/var/lib/etcd/member/snap/db`. It is hashed on the node and checked on arrival. bbolt
 writes its meta pages last, so a write between the hash and the transfer causes a mismatch.
 """
 
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -17,7 +17,7 @@ from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.restore import RestoreState
 from fleetrecover.diagnosis.advice import to_stop
 from fleetrecover.errors import FormatError, InputError, Refused, Undetermined
-from fleetrecover.etcd.snapshot import seal
+from fleetrecover.etcd.snapshot import TRAILER, has_trailer
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _
 from fleetrecover.model import Transport
@@ -88,13 +88,12 @@ class MemberFetcher:
         return None
 
     def _obtained(self, node: NodeFacts, path: str, size: int, *, sealed: bool) -> Obtained:
-        """Fetch a file, and append a checksum unless it is already `sealed`. Raises FormatError, Refused."""
+        """Fetch a file, which is a snapshot if `sealed` and else a member's database. Raises FormatError, Refused."""
         packed, plain, name = self.directory / "fetched", self.directory / "snapshot.db", f"{node.name}:{path}"
         digest = NodeReader(node.host, self.transport).read(commands.digest(path, size, checksum=False)).body
         fetch(node.host, self.transport, path, size, digest, packed, self.progress)
-        if not sealed:
-            with packed.open("r+b") as file:
-                seal(file)
+        if not sealed and has_trailer(size):  # a snapshot that was copied into place, and that etcd may have changed
+            os.truncate(packed, size - TRAILER)
         content = look_inside(packed, name, plain)
         packed.unlink()
         return accepted(Obtained(plain, name, plain.stat().st_size, sha256_of(plain), content, name))

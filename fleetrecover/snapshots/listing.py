@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import posixpath
 from collections.abc import Sequence
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
@@ -44,17 +45,19 @@ def list_snapshots(
     newest: int | None = None,
     memory: ReadCache | None = None,
     downloads: int = DOWNLOADS,
+    only: str = "",
 ) -> Catalogue:
     """List the snapshots of all nodes and the bucket. A place that fails is recorded in the catalogue's `problems`.
 
     With `survey`, each row says what a restore would lose; `memory` is that survey's cache. With `newest`, only that
-    many of each node's latest files are inspected. Of the bucket's, at most `downloads` are.
+    many of each node's latest files are inspected. Of the bucket's, at most `downloads` are. `only` selects one
+    file name on the nodes.
     """
     reads, contents = memory or ReadCache(), ContentCache()
 
     def of_host(host: Host) -> list[SnapshotCopy] | str:
         try:
-            return HostStore(host, transport, fleet.etcd.snapshots, progress, reads, contents).files(newest)
+            return HostStore(host, transport, fleet.etcd.snapshots, progress, reads, contents, only).files(newest)
         except StoreError as error:
             return error.message
 
@@ -79,6 +82,21 @@ def list_snapshots(
     # With `newest` and no snapshots, there is nothing to compare the latest data with.
     best = best_of(survey, transport) if survey is not None and (files or newest is None) else None
     return make_catalogue(files, best, problems, time_there(survey) if survey is not None else None)
+
+
+def list_path(fleet: Fleet, transport: Transport, wanted: str, progress: Progress = silent) -> Catalogue:
+    """List the copies of a file that is given as `NODE:/PATH`, or as a `/PATH` on any node. Empty for any other form."""
+    node, path = _split(wanted)
+    directory, name = posixpath.split(posixpath.normpath(path))
+    hosts = tuple(host for host in fleet.hosts if node in ("", host.name) and path.startswith("/") and name)
+    there = replace(fleet, hosts=hosts, s3=None, etcd=replace(fleet.etcd, snapshots=directory))
+    return list_snapshots(there, transport, progress=progress, only=name)
+
+
+def _split(wanted: str) -> tuple[str, str]:
+    """Split `NODE:/PATH`. The node is empty if none is given."""
+    node, colon, path = wanted.partition(":/")
+    return (node, "/" + path) if colon and "/" not in node else ("", wanted)
 
 
 def bucket_problem(catalogue: Catalogue) -> str:
@@ -140,17 +158,12 @@ def named_by_path(catalogue: Catalogue, wanted: str, directory: str) -> str:
     """
     if "/" not in wanted:
         return wanted
-    node, colon, path = wanted.partition(":/")
-    node, path = (node, "/" + path) if colon and "/" not in node else ("", wanted)
+    node, path = _split(wanted)
     here = [f for row in catalogue.rows for f in row.files if f.node is not None and node in ("", f.node)]
     match = posixpath.basename(posixpath.normpath(path))
     if not any(_same_path(path, file, directory) for file in here):
         raise InputError(
-            _(
-                "{wanted}: there is no such file here, and no node has it in {directory}",
-                wanted=wanted,
-                directory=directory,
-            ),
+            _("{wanted}: there is no such file here or on the nodes", wanted=wanted),
             hint=_("`fleetrecover snapshot list` shows what is on the nodes. Pass a snapshot's name without the path"),
         )
     return f"{match}@{node}" if node else match

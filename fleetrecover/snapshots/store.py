@@ -95,7 +95,8 @@ def obtain_copy(store: SnapshotStore, file: SnapshotCopy, directory: Path) -> Ob
         attached = attached or Attachments(store.sidecar(file))
     except InputError as error:
         attached = Attachments(problem=error.message)
-    return accepted(Obtained(plain, file.name, plain.stat().st_size, sha256_of(plain), content, file.where, attached))
+    size = plain.stat().st_size
+    return accepted(Obtained(plain, file.name, size, sha256_of(plain), content, file.where, attached, file.mtime))
 
 
 def obtain_local(path: Path, directory: Path) -> Obtained:
@@ -225,7 +226,7 @@ class ContentCache:
 
 @dataclass(frozen=True)
 class HostStore:
-    """The snapshot directory of one node."""
+    """A directory on one node. With `only`, it has just the file of that name."""
 
     host: Host
     transport: Transport
@@ -233,6 +234,7 @@ class HostStore:
     progress: Progress = silent
     memory: ReadCache = field(default_factory=ReadCache)
     contents: ContentCache = field(default_factory=ContentCache)
+    only: str = ""
 
     def files(self, newest: int | None = None) -> list[SnapshotCopy]:
         """See SnapshotStore."""
@@ -243,7 +245,7 @@ class HostStore:
             raise StoreError(error.message) from error
         if why := may_not_read(directory):
             raise StoreError(formatted("{}: {}", self.host.name, why))
-        wanted = [file for file in directory.files if is_snapshot_name(file.name)]
+        wanted = [file for file in directory.files if is_snapshot_name(file.name) and self.only in ("", file.name)]
         if newest is not None:
             wanted = sorted(wanted, key=lambda file: file.mtime, reverse=True)[:newest]
         return [self._inspect(reader, file) for file in wanted]
@@ -320,7 +322,7 @@ class HostStore:
             SnapshotState.DAMAGED: _(
                 "its SHA-256 does not match: the file was truncated or changed after it was written"
             ),
-            SnapshotState.UNCHECKED: _("it has no checksum: a copied database, or a truncated snapshot"),
+            SnapshotState.UNCHECKED: _("a copy of a database; a restore checks every page of it first"),
         }
         content = Content(
             kind,

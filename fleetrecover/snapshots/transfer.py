@@ -15,7 +15,7 @@ from fleetrecover._compat import keep_old_names
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.base import MAY_RUN_STILL, Action
 from fleetrecover.errors import CommandFailed, FormatError, OutcomeUnknown, Refused
-from fleetrecover.etcd import bbolt, snapshot
+from fleetrecover.etcd import bbolt, integrity, snapshot
 from fleetrecover.etcd.membership import Member
 from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Host, Result, Transport
@@ -67,7 +67,10 @@ class Content:
 
 @dataclass(frozen=True)
 class Obtained:
-    """A snapshot that is extracted to a local file. `sha256` is that of the file at `path`."""
+    """A snapshot that is extracted to a local file. `sha256` is that of the file at `path`.
+
+    `modified` is the original file's time in Unix seconds, or 0 if it is unknown.
+    """
 
     path: Path
     name: str
@@ -76,6 +79,7 @@ class Obtained:
     content: Content
     source: str
     attachments: archive.Attachments | None = None
+    modified: float = 0
 
 
 def silent(_what: str, _done: int, _all: int) -> None:
@@ -113,9 +117,7 @@ def look_inside(path: Path, name: str, plain: Path, *, count_keys: bool = True) 
     reason = {
         SnapshotState.WHOLE: "",
         SnapshotState.DAMAGED: _("its SHA-256 does not match: the file was truncated or changed after it was written"),
-        SnapshotState.UNCHECKED: _(
-            "it has no checksum: a copied database, which may lag behind its WAL, or a truncated snapshot"
-        ),
+        SnapshotState.UNCHECKED: _("a copy of a database; a restore checks every page of it first"),
     }[state]
     return Content(
         kind=ArchiveKind.RAW if state is SnapshotState.UNCHECKED and not unpacked.kind.packed else unpacked.kind,
@@ -224,19 +226,41 @@ def push(host: Host, transport: Transport, action: Action, source: Path, progres
 
 
 def accepted(found: Obtained) -> Obtained:
-    """Return the snapshot if it can be restored. Raises Refused if it is damaged or has no checksum."""
+    """Return the snapshot if it can be restored. Raises Refused if it is damaged.
+
+    A database without a checksum is checked page by page, and then gets the checksum that etcd's restore asks for. Its
+    state stays UNCHECKED, because a changed byte inside a value passes that check.
+    """
+    if found.content.state is SnapshotState.UNCHECKED:
+        if not (damage := _damage(found.path)):
+            with found.path.open("r+b") as file:
+                snapshot.seal(file)
+                size = file.tell()
+                content = replace(found.content, identity=snapshot.verify(file).sha256)
+            return replace(found, size=size, sha256=sha256_of(found.path), content=content)
+        found = replace(found, content=replace(found.content, state=SnapshotState.DAMAGED, reason=damage))
     if found.content.state is not SnapshotState.WHOLE:
         raise Refused(
             _(
-                "{name} ({source}) is {state}: {reason}; nothing was changed",
+                "{name} ({source}) is damaged: {reason}; nothing was changed",
                 name=found.name,
                 source=found.source,
-                state=found.content.state.value,
                 reason=found.content.reason,
             ),
             hint=_("choose another snapshot: `fleetrecover snapshot list` shows the state of each"),
         )
     return found
+
+
+def _damage(path: Path) -> str:
+    """Return what is wrong with a database's pages; empty if nothing. A copy of a running etcd's file can be torn."""
+    with path.open("rb") as file:
+        read = snapshot.reader(file)
+        try:
+            tree = integrity.walk(read, bbolt.read_facts(read, attempts=1))
+        except FormatError as error:
+            return error.reason
+    return _("its writes from revision {revision} on have a gap", revision=tree.first_missing) if tree.missing else ""
 
 
 keep_old_names(__name__)

@@ -47,7 +47,7 @@ def test_the_summary_names_what_people_created_before_what_controllers_did():
     keys += ["secrets/shop/key", "namespaces/shop", "ingress/edge/www"]
     losses = summarize("etcd1", "etcd3", [(f"/registry/{key}".encode(), Effect.REMOVED) for key in keys])
     assert prompt_rows(losses) == [
-        ("Removed", "3 deployments, 1 secret in shop; 1 namespace; 1 ingress in edge; 9 more (-v lists them)")
+        ("Removed", "1 namespace; 1 secret, 3 deployments in shop; 1 ingress in edge; 9 more objects (-v lists them)")
     ]
 
 

@@ -16,7 +16,8 @@ from fleetrecover.lab.rke import version_tuple
 from tests.e2e.conftest import Fleet
 from tests.e2e.faults import killed
 from tests.e2e.snapshots import DIRECTORY, content, destroy, hash_at, restored, saved
-from tests.e2e.tool import original_containers
+from tests.e2e.tool import original_containers, state_of
+from tests.schemas import check
 from tests.worlds.lab import damage
 
 pytestmark = pytest.mark.lab
@@ -189,3 +190,30 @@ def test_without_quorum_it_saves_and_says_so(fleet: Fleet) -> None:
     assert str(lone["revision"]) in finding["message"]
     assert "snapshot restore" in finding["advice"]
     assert tool.run("recover", "--yes", lab.name).code in (12, 20)
+
+
+def test_a_compressed_copy_of_a_database_is_previewed_and_restored(fleet: Fleet) -> None:
+    """The copy lies outside the snapshot directory, and is of a cluster that was compacted and has a lease."""
+    lab, tool = fleet(1, "3.5.16")
+    lab.client().fill("/k/", 200, 200)
+    lease = lab.etcdctl("etcd1", "lease", "grant", "900").stdout.split()[1]
+    lab.etcdctl("etcd1", "put", "/leased", "x", f"--lease={lease}")
+    lab.etcdctl("etcd1", "compact", "100", "--physical")
+    kept = content(lab, "etcd1")
+    copy = "gzip </var/lib/etcd/member/snap/db >/root/monday; touch -d '2024-05-06 07:08:09 UTC' /root/monday"
+    lab.shell("etcd1", f"docker stop etcd; {copy}; docker start etcd")
+    lab.wait_healthy(["etcd1"])
+    lab.client().put("/later", "x")
+    before = state_of(lab, "etcd1")
+
+    shown = tool.run("snapshot", "restore", "etcd1:/root/monday", "--dry-run")
+    said = " ".join(shown.out.split())
+    assert shown.code == 0, shown.err
+    assert all(part in said for part in ("2024-05-06 07:08:09 UTC", "no checksum", "needs --replace-living"))
+    preview = tool.run("snapshot", "restore", "/root/monday", "--dry-run", "--json").document
+    check("snapshot-restore-dry-run", preview)
+    assert preview["losses"]["totals"]["removed"] == 1
+    assert state_of(lab, "etcd1") == before
+
+    restored(tool, lab, "/root/monday", "--replace-living")
+    assert content(lab, "etcd1") == kept

@@ -7,7 +7,7 @@ import io
 import json
 import zipfile
 
-from tests.etcd.writers import etcd_db
+from tests.etcd.writers import DbWriter, bytes_field, etcd_db, revision
 
 
 def snapshot(keys: int = 10) -> bytes:
@@ -41,3 +41,12 @@ def rke_state(image: str, nodes: dict[str, str], prefix: str = "/") -> bytes:
     }
     state = {"rkeConfig": config, "certificatesBundle": {"kube-ca": {"keyPEM": "-----BEGIN RSA PRIVATE KEY-----"}}}
     return json.dumps({"desiredState": state, "currentState": state}).encode()
+
+
+def database_of(*writes: tuple[bytes, bytes | None], first: int = 2) -> bytes:
+    """A database with one revision for each (key, value). A value of None deletes the key."""
+    rows = {
+        revision(number, tombstone=value is None): bytes_field(1, key) + (bytes_field(5, value) if value else b"")
+        for number, (key, value) in enumerate(writes, start=first)
+    }
+    return DbWriter().build({b"key": rows, b"meta": {b"consistent_index": (12).to_bytes(8, "big")}})

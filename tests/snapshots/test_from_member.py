@@ -43,7 +43,7 @@ def test_it_gets_its_checksum_and_nothing_changes_there(members: MemberFetcher, 
     path = lying(tmp_path, data)
     found = members.database("etcd1", path)
     assert (found.content.state, found.content.identity) == (
-        SnapshotState.WHOLE,
+        SnapshotState.UNCHECKED,
         hashlib.sha256(etcd_db(10)).hexdigest(),
     )
     assert found.path.read_bytes() == snapshot(10)

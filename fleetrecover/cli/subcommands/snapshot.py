@@ -11,7 +11,7 @@ import typer
 
 from fleetrecover.cli.context import ask, open_fleet, planned, print_json, say, settings
 from fleetrecover.cli.group import CommandGroup
-from fleetrecover.cli.params import Dead, Yes
+from fleetrecover.cli.params import Dead, Yes, recover_options
 from fleetrecover.errors import Degraded, InputError, Refused, Undetermined, UsageError
 from fleetrecover.language import _, counted, formatted, joined, ngettext
 
@@ -135,7 +135,8 @@ Image = Annotated[
 @app.command()
 def restore(
     snapshot: Annotated[
-        str, typer.Argument(metavar="NAME-OR-FILE", help=_("A name from the list, a local file, or s3://BUCKET/KEY."))
+        str,
+        typer.Argument(metavar="NAME-OR-FILE", help=_("A name from the list, a file, NODE:PATH or s3://BUCKET/KEY.")),
     ],
     dead: Dead = None,
     yes: Yes = None,
@@ -151,12 +152,17 @@ def restore(
     ] = False,
     like: Like = None,
     image: Image = "",
+    dry_run: Annotated[
+        bool, typer.Option("--dry-run", help=_("Check the snapshot and show the plan, but change nothing."))
+    ] = False,
 ) -> None:
     """Test a snapshot in isolation, then restore it on all nodes. Run it again to resume."""
-    from fleetrecover.flows.restore import RestoreEnvironment, RestoreOptions
+    from fleetrecover.flows.restore import RestoreEnvironment, RestoreOptions, preview
     from fleetrecover.flows.restore import restore as run
-    from fleetrecover.report.snapshots import print_restore_plan, print_restored, restored_document
+    from fleetrecover.report.snapshots import preview_document, print_restore_plan, print_restored, restored_document
 
+    names = recover_options(dead, None).dead
+    wanted = RestoreOptions(snapshot, names, local, replace_living, like, other_cluster, image)
     with open_fleet() as (fleet, transport):
 
         def confirm(survey: Any, plan: Any) -> None:
@@ -165,9 +171,15 @@ def restore(
             ask(fleet.cluster, yes)
 
         means = RestoreEnvironment(fleet, transport, settings.events(fleet), confirm, progress)
-        report = run(
-            means, RestoreOptions(snapshot, frozenset(dead or ()), local, replace_living, like, other_cluster, image)
-        )
+        if dry_run:
+            survey, plan = preview(means, wanted)
+            if settings.json:
+                print_json(preview_document(survey, plan))
+            else:
+                print_restore_plan(settings.out, survey, plan, commands=settings.verbose)
+            say(_("Dry run: nothing was changed."))
+            return
+        report = run(means, wanted)
     if settings.json:
         print_json(restored_document(fleet.cluster, report))
     else:

@@ -1,0 +1,42 @@
+"""What a snapshot's values say about Kubernetes: when it was last alive, and which keys encrypt its objects."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+
+from fleetrecover.etcd import bbolt, protobuf, snapshot
+from fleetrecover.etcd.clock import LEASES, renew_time
+
+_ENCRYPTED = re.compile(rb"k8s:enc:(aescbc|aesgcm|secretbox|kms):v[12]:([ -9;-~]{1,253}):")
+"""The start of an encrypted value (k8s.io/apiserver, pkg/server/options/encryptionconfig/config.go)."""
+
+
+@dataclass(frozen=True)
+class KubernetesContent:
+    """`renewed` is the last Lease renewal in Unix seconds. `encrypted` counts the live objects by `PROVIDER:KEY-NAME`."""
+
+    renewed: float | None
+    encrypted: Mapping[str, int]
+
+
+def read_content(path: Path) -> KubernetesContent:
+    """Read every stored value of a database. Raises FormatError."""
+    renewed: float | None = None
+    encrypted: dict[bytes, str] = {}
+    with path.open("rb") as file:
+        for name, rows in bbolt.walk_buckets(snapshot.reader(file), path.name):
+            for __, row in rows if name == b"key" else ():
+                if not encrypted and b"k8s:enc:" not in row and LEASES not in row:
+                    continue
+                found = protobuf.message(row, {1: protobuf.BYTES, 5: protobuf.BYTES}, source=path.name)
+                key, value = protobuf.content(found, 1), protobuf.content(found, 5)
+                renewed = renew_time(key, value) or renewed
+                if match := _ENCRYPTED.match(value):
+                    encrypted[key] = f"{match[1].decode()}:{match[2].decode()}"
+                else:  # The rows are in order of revision, so this one replaces or deletes the object.
+                    encrypted.pop(key, None)
+    return KubernetesContent(renewed, Counter(encrypted.values()))
