@@ -2,7 +2,8 @@
 
 Like etcd, this keeps two views: the *members* (names and URLs; server/etcdserver/api/membership, v3.5.16), and Raft's
 configuration, the *voters* and *learners* (raftpb.ConfState). A conf change that etcd's ValidateConfigurationChange
-rejects changes neither.
+rejects changes neither. One of its rules is a setting that no file records: the number of learners, by default one.
+A further learner therefore counts only if a later entry shows that it joined, or if the database lists it (`stores.named`).
 
 3.6 restarts with the members in its database instead (`bbolt.DbFacts.members`), and writes them to its .snap for
 downgrades. Raft's configuration still comes from the snapshot and log. 3.7 takes that from the database too
@@ -77,7 +78,8 @@ class ConfState:
 class Configuration:
     """Members and raft's configuration at one index of the log.
 
-    `members` is in the order of ids. `removed` holds the ids that can never come back.
+    `members` is in the order of ids. `removed` holds the ids that can never come back. `over_limit` are the further
+    learners that the log alone does not confirm, including those that were removed again.
     """
 
     members: tuple[Member, ...] = ()
@@ -85,6 +87,7 @@ class Configuration:
     learners: frozenset[int] = frozenset()
     removed: frozenset[int] = frozenset()
     cluster_version: str = ""
+    over_limit: tuple[Member, ...] = field(default=(), compare=False)
 
     def member(self, member_id: int) -> Member | None:
         """Return the member with this id, if there is one."""
@@ -233,7 +236,8 @@ class Roster:
     """A mutable configuration that starts from a snapshot at `base` and applies the log's changes in order.
 
     `voter_changes` are the changes that took effect, without the bootstrap entries. `removed_at` has the index by which
-    each id was removed, as far as known. `updated_at` is the index of the last peer URL change.
+    each id was removed, as far as known. `updated_at` is the index of the last peer URL change. `joined` are the ids
+    that are known to have been accepted.
     """
 
     members: dict[int, Member] = field(default_factory=dict)
@@ -243,6 +247,8 @@ class Roster:
     cluster_version: str = ""
     base: int = 0
     voter_changes: list[VoterChange] = field(default_factory=list)
+    joined: set[int] = field(default_factory=set, kw_only=True)
+    over_limit: dict[int, Member] = field(default_factory=dict, kw_only=True)
     removed_at: dict[int, int] = field(init=False)
     updated_at: int = field(init=False)
     _owners: dict[str, set[int]] = field(init=False, repr=False)
@@ -262,6 +268,7 @@ class Roster:
             learners=frozenset(self.learners),
             removed=frozenset(self.removed),
             cluster_version=self.cluster_version,
+            over_limit=tuple(self.over_limit.values()),
         )
 
     def apply(self, change: Change) -> Change:
@@ -274,7 +281,7 @@ class Roster:
             if known is not None:
                 self.members[known.id] = replace(known, name=change.name, client_urls=change.client_urls)
             return change
-        rejected = self._reason_to_reject(change)
+        rejected = self._reason_to_reject(change) or self._over_limit(change)
         if rejected:
             return replace(change, rejected=rejected)
         voted = change.member_id in self.voters
@@ -294,7 +301,7 @@ class Roster:
                 return _("no such member")
             return "" if known.learner else _("the member is not a learner")
         if change.action in ("remove", "update"):
-            if known is None:
+            if known is None and change.member_id not in self.over_limit:
                 return _("no such member")
         elif known is not None:
             return _("the member exists")
@@ -304,10 +311,19 @@ class Roster:
                 return _("a peer URL is taken")
         return ""
 
+    def _over_limit(self, change: ConfChange) -> str:
+        if change.action != "add-learner" or change.member is None:
+            return ""
+        if not self.learners or change.member_id in self.joined:
+            self.over_limit.pop(change.member_id, None)  # a retry within the same second has the same id
+            return ""
+        self.over_limit[change.member_id] = replace(change.member, learner=True)
+        return _("there are too many learners")
+
     def _take(self, change: ConfChange) -> None:
         member_id = change.member_id
         if change.action == "remove":
-            self._disown(self.members.pop(member_id))
+            self._disown(self.members.pop(member_id, Member(member_id)))
             self.voters.discard(member_id)
             self.learners.discard(member_id)
             self.removed.add(member_id)
@@ -390,6 +406,12 @@ def configurations(
     """
     at_commit: Configuration | None = None
     above: list[ConfChange] = []
+    changes = list(changes)
+    start.joined.update(
+        change.member_id
+        for change in changes
+        if isinstance(change, Attributes) or (isinstance(change, ConfChange) and change.action in ("promote", "update"))
+    )
     for change in changes:
         if change.index > commit and at_commit is None:
             at_commit = start.frozen()

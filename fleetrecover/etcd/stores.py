@@ -69,11 +69,17 @@ WITHOUT_SNAP = (3, 7)
 
 
 def named(log: Log, db: DbFacts | None) -> Log:
-    """Fill in member names and URLs from the database, for a log whose base is only a snapshot record.
+    """Complete the log's membership from the database: further learners, and the names that a snapshot record lacks.
 
-    Raises FormatError if the database's version cannot start without a .snap file. The log is then unusable for that
+    Raises FormatError if the log has no .snap file and the database's version needs one. The log is then unusable for that
     etcd and for a reset.
     """
+    if db is not None and log.configuration_at_end.over_limit:
+        log = replace(
+            log,
+            configuration=_with_learners(log.configuration, log, db),
+            configuration_at_end=_with_learners(log.configuration_at_end, log, db),
+        )
     if not log.by_record:
         return log
     if db is None or version_numbers(db.storage_version) < WITHOUT_SNAP:
@@ -87,6 +93,27 @@ def named(log: Log, db: DbFacts | None) -> Log:
         return replace(configuration, members=tuple(members), removed=configuration.removed | db.removed)
 
     return replace(log, configuration=fill(log.configuration), configuration_at_end=fill(log.configuration_at_end))
+
+
+def _with_learners(configuration: Configuration, log: Log, db: DbFacts) -> Configuration:
+    """Let the database decide which learners etcd accepted beyond its default limit."""
+    listed = {member.id for member in db.members}
+    accepted = [each for each in configuration.over_limit if each.id in listed - configuration.removed]
+    rejected = {
+        each.id
+        for each in configuration.over_limit
+        if each.id not in listed | db.removed and log.removed_at.get(each.id, 0) <= db.consistent_index
+    }
+    taken = {url for each in accepted for url in each.peer_urls}
+    rivals = {each.id for each in configuration.members if each.learner and taken & {*each.peer_urls}} - listed
+    members = (each for each in (*configuration.members, *accepted) if each.id not in rivals)
+    return replace(
+        configuration,
+        members=tuple(sorted(members, key=lambda member: member.id)),
+        learners=(configuration.learners | {each.id for each in accepted}) - rivals,
+        removed=configuration.removed - rejected,
+        over_limit=(),
+    )
 
 
 def _as_known(log: Log, member: Member) -> Member:

@@ -418,3 +418,36 @@ def ahead_of_its_commit(cluster: Cluster) -> Node:
             cluster.stop(node, signal.SIGKILL)
         cluster.start_all()
     raise AssertionError("twelve times the commit was on the disk")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("version", "flags"),
+    [
+        ("3.5.30", ()),
+        pytest.param("3.4.23", (), marks=pytest.mark.slow),
+        pytest.param("3.6.14", ("--max-learners=2",), marks=pytest.mark.slow),
+    ],
+)
+def test_a_second_learner_is_a_member_only_if_etcd_accepted_it(tmp_path: Path, version: str, flags: tuple) -> None:
+    """etcd logs the request before it rejects it. A later request with the same peer URL must not be taken for a duplicate."""
+
+    def add(port: int) -> str:
+        words = ("member", "add", f"at-{port}", "--learner", f"--peer-urls=http://127.0.0.1:{port}")
+        return cluster.ctl(*words, check=False).stdout
+
+    def agrees() -> bool:
+        listed = {each["ID"] for each in cluster.json("member", "list")["members"]}
+        cluster.stop(cluster.nodes[0])
+        found = inspect(cluster.nodes[0].data)
+        cluster.start_all()
+        return {each.id for each in found.log.configuration_at_end.members} == listed
+
+    with Cluster(version, tmp_path, flags=(*Cluster.flags, "--strict-reconfig-check=false", *flags)) as cluster:
+        cluster.start_all()
+        first = add(1).split()[1]
+        assert bool(add(2)) is bool(flags)
+        assert agrees()
+        cluster.ctl("member", "remove", first)
+        assert bool(add(2)) is not bool(flags)
+        assert agrees()
