@@ -24,6 +24,7 @@ from fleetrecover.apply.isolated_access import isolated_ctl, launch_isolated
 from fleetrecover.apply.isolation import isolated_answer
 from fleetrecover.apply.seed_source import Bumped, SeedPayload, local_copy
 from fleetrecover.apply.waiting import wait
+from fleetrecover.cluster.versions import version_of
 from fleetrecover.commands import bump as commands
 from fleetrecover.commands import probes
 from fleetrecover.commands.seed import throw_away
@@ -34,12 +35,15 @@ from fleetrecover.etcd.log import Position
 from fleetrecover.facts import Proof
 from fleetrecover.language import _
 from fleetrecover.survey.reader import read_remote_db
+from fleetrecover.util.text import version_numbers
 
 WITHOUT = _(
     "only a copy was changed; if it fails again, `fleetrecover recover --keep-revision` recovers without a bump"
 )
 WITH_VALUES = 32 * bounds.MIB
 """The largest database whose values are compared across a bump too. etcdctl prints about 20 MB of them a second."""
+_PAGE_BYTES = 64 * bounds.MIB
+"""The share of a database whose keys are listed at once. etcd needs about as much memory for it."""
 
 
 def bump_booted(driver: Driver, step: s.BumpBooted) -> str:
@@ -167,8 +171,11 @@ def read_content(driver: Driver, step: s.Step, container: str) -> commands.KeyDi
         interval=limits.POLL_QUARANTINE,
         describe=lambda: describe_instance(driver, step.node, container),
     )
-    db = driver.survey.node(step.node).db
-    return driver.read(step.node, commands.content(ctl, values=db is None or db.size <= WITH_VALUES))
+    node = driver.survey.node(step.node)
+    size = node.db.size if node.db is not None else 0
+    from_index = version_numbers(version_of(driver.survey, node), 2) >= (3, 7)
+    listing = commands.content(ctl, values=size <= WITH_VALUES, pages=size // _PAGE_BYTES + 1, from_index=from_index)
+    return driver.read(step.node, listing)
 
 
 def check_content(driver: Driver, step: s.Step, container: str, bumped: Bumped) -> None:

@@ -31,23 +31,34 @@ PAGE = 50_000
 
 # Pages are read as in `Etcdctl.hash_keys`, but all records go through one hash (descriptor 3), without the repeated first key of
 # each page. The result then does not depend on where the pages end, which changes when a lease expires.
-_CONTENT = rf"""from=
-{{ {{ while :; do
-  summary=$({{ get --limit="$limit" -- "$from" && echo '{{complete'; }} | tr '{{' '\n' | awk '
-    /^"key":/ {{
-      if (!index($0, "\"lease\":")) print substr($0, 1, index($0, "}}")) | "cat >&3"
-      last = substr($0, 8, index(substr($0, 8), "\"") - 1); more = index($0, "],\"more\":true"); next
-    }}
-    /^complete$/ {{ complete = 1 }}
-    END {{ if (close("cat >&3") > 0 || !complete) exit 1; print more + 0, last }}') || exit 1
+_RECORDS = r"""records() { { get "$@" && echo '{complete'; } | tr '{' '\n' | awk '
+  /^"key":/ {
+    if (!index($0, "\"lease\":")) print substr($0, 1, index($0, "}")) | "cat >&3"
+    last = substr($0, 8, index(substr($0, 8), "\"") - 1); more = index($0, "],\"more\":true"); next
+  }
+  /^complete$/ { complete = 1 }
+  END { if (close("cat >&3") > 0 || !complete) exit 1; print more + 0, last }'; }
+"""
+_PAGES = rf"""  summary=$(records --from-key --limit="$limit" -- "$from") || exit 1
   set -- $summary
   [ "$1" != 0 ] || break
   last=$2
 {NEXT_PAGE}
-done; echo complete; }} 3>&1 | awk -F, '
-  /^complete$/ {{ print "keys", keys + 0 | "cat >&4"; next }}
-  !seen[$1]++ {{ keys++; print }}' | sha; }} 4>&1
 """
+# From 3.7 on, a listing without values shows no lease unless it is sorted by value. The first listing only finds the end.
+_SORTED_PAGES = rf"""  summary=$(records --from-key --limit="$limit" -- "$from" 3>/dev/null) || exit 1
+  set -- $summary
+  [ "$1" != 0 ] || {{ records --sort-by=VALUE --from-key -- "$from" >/dev/null || exit 1; break; }}
+  last=$2 begin=${{from:-$(printf '\001')}}
+{NEXT_PAGE}
+  records --sort-by=VALUE -- "$begin" "$from" >/dev/null || exit 1
+"""
+_SHORTER = r"""count=$(get --from-key --limit=1 -- "" | sed -n 's/.*"count":\([0-9]*\).*/\1/p')
+[ $((${count:-0} / pages)) -ge "$limit" ] || limit=$((${count:-0} / pages + 100))
+"""
+_HASH = r"""awk -F, '
+  /^complete$/ { print "keys", keys + 0 | "cat >&4"; next }
+  !seen[$1]++ { keys++; print }' | sha"""
 
 
 @dataclass(frozen=True)
@@ -61,15 +72,22 @@ class KeyDigest:
         return f"{self.keys:,} keys with SHA-256 {self.sha256[:12]}"
 
 
-def content(ctl: Etcdctl, page: int = PAGE, *, values: bool = True) -> Probe[KeyDigest]:
+def content(
+    ctl: Etcdctl, page: int = PAGE, *, values: bool = True, pages: int = 1, from_index: bool = False
+) -> Probe[KeyDigest]:
     """Return a probe that hashes the current keys on the node. Unlike `hashkv`, the result is the same after a bump.
 
     Keys with a lease are left out, because leases expire in a booted copy. Without `values` it is many times faster, and a
     key's revision stands for its value: that names the row which holds the value, and a bump writes to no such row.
+    etcd loads a page's values even then, so the keys are spread over at least `pages`. `from_index`: etcd is 3.7 or later.
     """
-    get = ctl.line(["get", "--from-key", "--consistency=s", *([] if values else ["--keys-only"])], timeout=limits.HASH)
-    script = f'{SHA}get() {{ {get} "$@"; }}\nlimit={page}\n{_CONTENT}'
-    shown = f"{get} --limit={page} KEY | sha256sum  # all pages\n"
+    get = ctl.line(["get", "--consistency=s", *([] if values else ["--keys-only"])], timeout=limits.HASH)
+    body, order = (_SORTED_PAGES, "LC_ALL=C sort | ") if from_index and not values else (_PAGES, "")
+    script = (
+        f'{SHA}get() {{ {get} "$@"; }}\n{_RECORDS}limit={page} pages={pages} from=\n{_SHORTER if pages > 1 else ""}'
+    )
+    script += f"{{ {{ while :; do\n{body}done; echo complete; }} 3>&1 | {order}{_HASH}; }} 4>&1\n"
+    shown = f"{get} --from-key --limit={page} KEY | sha256sum  # all pages\n"
 
     def parse(result: Result) -> KeyDigest:
         keys, digest = (re.search(line, result.text, re.MULTILINE) for line in (r"^keys (\d+)$", r"^[0-9a-f]{64}$"))

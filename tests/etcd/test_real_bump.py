@@ -44,8 +44,10 @@ class Local:
         return "exec " + join(self.exec(name, environment, words))
 
 
-def keys_of(cluster: Cluster, node: Node, page: int = KEYS_PER_PAGE, shell: Sequence[str] = ("sh",)) -> KeyDigest:
-    probe = content(Etcdctl(Local(cluster.version), "etcd", node.client), page)
+def keys_of(
+    cluster: Cluster, node: Node, page: int = KEYS_PER_PAGE, shell: Sequence[str] = ("sh",), **how: bool | int
+) -> KeyDigest:
+    probe = content(Etcdctl(Local(cluster.version), "etcd", node.client), page, **how)
     done = subprocess.run([*shell, "-c", probe.command.script], capture_output=True, check=False)
     return probe.parse(Result(probe.command, done.returncode, done.stdout, done.stderr))
 
@@ -143,3 +145,21 @@ def test_the_hash_covers_values_and_revisions_but_not_leased_keys_or_page_ends(s
         cluster.ctl("auth", "enable")
         with pytest.raises(FormatError, match="the keys could not be read"):
             keys_of(cluster, node, shell=shell)
+
+
+@pytest.mark.parametrize("version", ["3.5.16", "3.7.1"])
+def test_a_lease_that_expires_does_not_change_the_hash_without_values(version: str, tmp_path: Path) -> None:
+    with Cluster(version, tmp_path, size=1, flags=FAST) as cluster:
+        cluster.start_all()
+        [node], how = cluster.nodes, {"values": False, "from_index": version == "3.7.1"}
+        for number in range(5):
+            cluster.ctl("put", f"key{number}", f"value{9 - number}")
+        lease = cluster.ctl("lease", "grant", "600").stdout.split()[1]
+        cluster.ctl("put", "key1a", "x", f"--lease={lease}")
+        before = keys_of(cluster, node, **how)
+        assert before.keys == 5
+        assert {keys_of(cluster, node, page, **how) for page in (1, 2, 3)} == {before}
+        cluster.ctl("lease", "revoke", lease)
+        assert keys_of(cluster, node, pages=3, **how) == before
+        cluster.ctl("put", "key0", "value9")
+        assert keys_of(cluster, node, **how).sha256 != before.sha256
