@@ -35,12 +35,17 @@ class PeerRoute:
 
 
 def _tls(files: CertificateFiles) -> str:
-    return f"-quiet -cert {quote(files.cert)} -key {quote(files.key)} -CAfile {quote(files.ca)} -verify_return_error"
+    # Like etcd, -partial_chain trusts any certificate in the CA file, even an intermediate one.
+    trust = f"-CAfile {quote(files.ca)} -partial_chain -verify_return_error"
+    return f"-quiet -cert {quote(files.cert)} -key {quote(files.key)} {trust}"
 
 
 def has_openssl() -> Probe[bool]:
     """Check whether the node has an openssl with the options that are used here (1.0.2 and later)."""
-    script = "openssl s_server -help 2>&1 </dev/null | grep -e -naccept || :\n"
+    # The help of 1.0.2 omits -naccept.
+    script = (
+        "{ openssl version; openssl s_server -help; } 2>&1 </dev/null | grep -e -naccept -e '^OpenSSL 1.0.2' || :\n"
+    )
     return Probe(Command("has-openssl", script, timeout=limits.PEEK), lambda result: bool(result.stdout))
 
 
