@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from fleetrecover.cluster.lineage import ahead_of_serving
@@ -11,7 +11,7 @@ from fleetrecover.cluster.runs import kind_of, runs_of
 from fleetrecover.diagnosis.data_advice import way_back
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Survey
-from fleetrecover.language import _, joined
+from fleetrecover.language import _, formatted, joined
 from fleetrecover.planning.undo import where, why_unreachable
 from fleetrecover.steps import RemoveKept, RemoveRun, Stage, Step, stage
 
@@ -23,11 +23,49 @@ class AcceptedLoss:
     most: int = 0
     unknown: bool = False
 
+    @property
+    def argument(self) -> str:
+        """The value as it is typed."""
+        return ",".join([str(self.most)] * bool(self.most) + ["unknown"] * self.unknown)
+
+
+def check_all_kept(survey: Survey, runs: Sequence[str], accepted: AcceptedLoss) -> None:
+    """Raise Refused if `check_kept` refuses any of the runs, with the one command that cleans them all."""
+    refusals = _refusals(survey, runs, accepted)
+    if not refusals:
+        return
+    most = max(ahead_of_serving(survey, run).count for run in runs)
+    needed = AcceptedLoss(most, unknown=bool(_refusals(survey, runs, AcceptedLoss(most))))
+    run, error = next(iter(refusals.items()))
+    raise Refused(
+        _("run {run}: {error}", run=run, error=error.message),
+        hint=_(
+            "`fleetrecover clean RUN` shows the loss of each of these runs: {runs}. To accept them all: fleetrecover clean "
+            "--finished --accept-loss {loss}",
+            runs=", ".join(refusals),
+            loss=needed.argument,
+        ),
+    )
+
+
+def _refusals(survey: Survey, runs: Sequence[str], accepted: AcceptedLoss) -> dict[str, Refused]:
+    found = {}
+    for run in runs:
+        try:
+            check_kept(survey, run, accepted)
+        except Refused as error:
+            found[run] = error
+    return found
+
 
 def check_kept(survey: Survey, run: str, accepted: AcceptedLoss) -> None:
     """Raise Refused if a backup is ahead of the running cluster, or cannot be compared, unless that loss was accepted."""
     found = ahead_of_serving(survey, run)
     if found.count > accepted.most:
+        loss = AcceptedLoss(found.count, bool(found.unknown)).argument
+        # What a run or its undo took out of service was given up on purpose, and must not replace the live cluster.
+        original = ahead_of_serving(survey, run, originals_only=True)
+        back = formatted("; {}", way_back(survey, run, original)) if original.count == found.count else ""
         raise Refused(
             _(
                 "{location} is {details} ahead of the live cluster, and deleting it would lose those writes "
@@ -36,10 +74,10 @@ def check_kept(survey: Survey, run: str, accepted: AcceptedLoss) -> None:
                 details=found.told,
             ),
             hint=_(
-                "{rollback}; to accept the loss: fleetrecover clean {run} --accept-loss {count}",
-                rollback=way_back(survey, run, found),
+                "to accept the loss: `fleetrecover clean {run} --accept-loss {loss}`{rollback}",
                 run=run,
-                count=found.count,
+                loss=loss,
+                rollback=back,
             ),
         )
     if found.unknown and not accepted.unknown:
@@ -50,8 +88,9 @@ def check_kept(survey: Survey, run: str, accepted: AcceptedLoss) -> None:
             ),
             hint=_(
                 "`fleetrecover inspect` reads a copy of a backup; to accept any loss: fleetrecover clean {run} "
-                "--accept-loss unknown",
+                "--accept-loss {loss}",
                 run=run,
+                loss=AcceptedLoss(found.count, unknown=True).argument,
             ),
         )
 

@@ -14,7 +14,7 @@ from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import Container, KeptData, NodeFacts, Proof, RunDir, RunManifest, Survey
 from fleetrecover.planning import undo as u
-from fleetrecover.planning.clean import AcceptedLoss, check_kept, make_clean
+from fleetrecover.planning.clean import AcceptedLoss, check_all_kept, check_kept, make_clean
 from fleetrecover.planning.undo_start_order import StartOrder, who_starts
 from fleetrecover.steps import PutContainerBack
 from tests.fakes import surveys
@@ -335,6 +335,24 @@ def test_clean_refuses_what_cannot_be_told() -> None:
         assert "--accept-loss unknown" in (told.value.hint or "")
         check_kept(seen, RUN, AcceptedLoss(unknown=True))
     check_kept(kept(survey, "n1", kept=(original(30, None, index=None),)), RUN, AcceptedLoss())
+
+
+def test_cleaning_several_runs_is_refused_beforehand_with_a_value_that_covers_them_all() -> None:
+    survey = kept(recovered().survey(), "n1", kept=(original(45),))
+    [first] = survey.node("n1").keeps
+    blind = KeptData(f"{PATH}/discarded-1", problem="not a WAL")
+    survey = changed(survey, "n1", keeps=(first, replace(first, run="r9", kept=(original(61), blind))))
+    with pytest.raises(Refused, match=r"run r9: .* 31 revisions ahead") as told:
+        check_all_kept(survey, (RUN, "r9"), AcceptedLoss(15))
+    assert (told.value.hint or "").endswith("fleetrecover clean --finished --accept-loss 31,unknown")
+    check_all_kept(survey, (RUN, "r9"), AcceptedLoss(31, unknown=True))
+
+
+def test_clean_does_not_advise_to_restore_what_an_undo_took_out() -> None:
+    withdrawn = replace(original(30, commit=57), part=f"{PATH}/withdrawn")
+    with pytest.raises(Refused) as told:
+        check_kept(kept(recovered().survey(), "n1", kept=(original(30), withdrawn)), RUN, AcceptedLoss())
+    assert told.value.hint == f"to accept the loss: `fleetrecover clean {RUN} --accept-loss 7`"
 
 
 def test_clean_wants_every_node_closed_or_says_which_is_not() -> None:

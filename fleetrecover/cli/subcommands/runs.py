@@ -29,7 +29,7 @@ AcceptLoss = Annotated[
     typer.Option(
         "--accept-loss",
         metavar="N|unknown",
-        help=_("Accept the loss of up to N revisions, or of an `unknown` amount."),
+        help=_("Accept the loss of up to N revisions, of an `unknown` amount, or both: N,unknown."),
     ),
 ]
 
@@ -93,11 +93,11 @@ def clean(
     wanted = _one(run, "" if finished else None, "--finished")
     accepted = _accepted(accept_loss)
     with open_fleet() as (fleet, transport):
-        runs = [wanted] if wanted else _closed(fleet, transport)
+        runs = [wanted] if wanted else _closed(fleet, transport, accepted)
         means = _means(fleet, transport, yes, of=runs)
         done: list[Any] = []
         for each in runs:
-            with _after(done):
+            with _after(done, each):
                 done.append(work(means, each, accepted))
     if settings.json:
         print_json(_document(done[0]) if wanted else {"schema": 1, "runs": [_document(each) for each in done]})
@@ -112,14 +112,16 @@ def clean(
 
 
 @contextmanager
-def _after(done: Sequence[Any]) -> Iterator[None]:
+def _after(done: Sequence[Any], run: str) -> Iterator[None]:
     """Prefix an error with the runs already cleaned, because its own "nothing was removed" applies to one run only."""
     try:
         yield
     except FleetRecoverError as error:
         if done:
             gone = ", ".join(each.run for each in done)
-            error.message = _("deleted the backups of {gone}, then failed: {error}", gone=gone, error=error.message)
+            error.message = _(
+                "deleted the backups of {gone}. Of run {run}: {error}", gone=gone, run=run, error=error.message
+            )
         raise
 
 
@@ -130,14 +132,22 @@ def _one(run: str | None, instead: str | None, option: str) -> str:
     return run if run is not None else instead or ""
 
 
-def _closed(fleet: Any, transport: Any) -> list[str]:
+def _closed(fleet: Any, transport: Any, accepted: Any) -> list[str]:
+    """Return the closed runs. Raises Refused before any is offered if one of several has a loss that was not accepted."""
     from fleetrecover.cluster.runs import closed_runs
     from fleetrecover.diagnosis.advice import refuse_without_rights
+    from fleetrecover.planning.clean import check_all_kept
     from fleetrecover.survey.collect import take_survey
+    from fleetrecover.survey.kept_data import look_at_kept
 
-    survey = take_survey(fleet, transport, logs=False)
+    survey = take_survey(fleet, transport)
     refuse_without_rights(survey.nodes, _("nothing was removed"))
-    return list(closed_runs(survey))
+    runs = list(closed_runs(survey))
+    if len(runs) > 1 and survey.healthy:
+        for run in runs:
+            survey = look_at_kept(survey, transport, run)
+        check_all_kept(survey, runs, accepted)
+    return runs
 
 
 @app.command()
@@ -178,10 +188,9 @@ def _accepted(told: str | None) -> Any:
 
     if told is None:
         return AcceptedLoss()
-    if told == "unknown":
-        return AcceptedLoss(unknown=True)
-    if told.isascii() and told.isdigit():
-        return AcceptedLoss(most=int(told))
+    count = "0" if told == "unknown" else told.removesuffix(",unknown")
+    if count.isascii() and count.isdigit():
+        return AcceptedLoss(int(count), unknown=count != told)
     raise UsageError(_("--accept-loss {details}: give a number of revisions, or the word unknown", details=told))
 
 
