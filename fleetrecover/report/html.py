@@ -26,11 +26,11 @@ STYLE = """
   --good: #57c278; --bad: #ff8a7a; --doubt: #e0b74a; --bar: #6aa9ee; --bar2: #2b4b70; } }
 * { box-sizing: border-box; }
 body { font: 15px/1.45 system-ui, sans-serif; margin: 2rem auto; max-width: 76rem; padding: 0 1rem; color: var(--ink);
-  background: var(--paper); overflow-wrap: anywhere; }
+  background: var(--paper); overflow-wrap: break-word; }
 h1 { font-size: 1.5rem; } h2 { font-size: 1.15rem; margin-top: 2rem; } h3 { font-size: 1rem; }
 table { border-collapse: collapse; width: 100%; margin: .5rem 0 1rem; }
 th, td { text-align: left; vertical-align: top; padding: .3rem .6rem; border-bottom: 1px solid var(--rule); }
-td { overflow-wrap: anywhere; } th { font-weight: 600; color: var(--soft); overflow-wrap: normal; }
+.long { overflow-wrap: anywhere; } th { font-weight: 600; color: var(--soft); }
 tbody th, table > tr > th { white-space: nowrap; width: 11rem; } td { min-width: 3.5rem; }
 code, pre { font: 13px/1.4 ui-monospace, monospace; } pre { white-space: pre-wrap; overflow-wrap: anywhere; margin: .2rem 0; }
 .ok { color: var(--good); } .bad { color: var(--bad); font-weight: 600; } .doubt { color: var(--doubt); }
@@ -50,6 +50,7 @@ svg text { fill: var(--ink); } svg .name { font-weight: 600; } .grid { stroke: v
   .scroll { overflow: visible; } .members { max-width: 100%; height: auto; } }
 """
 
+_LONGEST_WORD = 24
 GOOD = ("recovered", "healthy", "undone", "cleaned", "restored", "tried", _("step done"))
 
 
@@ -70,6 +71,9 @@ def render(story: Timeline) -> str:
     _summary(body, story)
     for number, session in enumerate(story.sessions, 1):
         _session(body, session, number, len(story.sessions))
+    for cell in page.iter("td"):  # only a cell with a path or an id may become narrower than its words
+        if any(len(word) > _LONGEST_WORD for text in cell.itertext() for word in text.split()):
+            cell.set("class", f"{cell.get('class', '')} long".strip())
     return "<!doctype html>\n" + visible(tostring(told_page(page), encoding="unicode", method="html")) + "\n"
 
 
