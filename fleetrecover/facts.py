@@ -301,6 +301,7 @@ class RunManifest:
     - `host` is this host's name in the inventory that started the run, and `naming` identifies that inventory's names.
     - `bump`: by how much a run of kind `reset` raises the revision, 0 if its survivor is provably complete. It is None with
       `--keep-revision` and in records of older versions.
+    - `loss_start` and `loss_end`: the Unix times between which writes may be lost; None where that is unknown.
     """
 
     run: str
@@ -317,6 +318,8 @@ class RunManifest:
     host: str = field(default="", compare=False)
     naming: str = field(default="", compare=False)
     bump: int | None = None
+    loss_start: int | None = None
+    loss_end: int | None = None
 
     def chose(self, name: str) -> bool:
         """Return whether the host that stores this manifest is the survivor, even if it was since renamed to `name`."""

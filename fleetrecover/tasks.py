@@ -48,6 +48,7 @@ def named(dead: Text, survivor: Text) -> list[str]:
 
 def step(name: str, inventory: Text, host: Text, dead: Text, survivor: Text, yes: Text) -> None:
     """Run one task through `fleetrecover step`."""
+    settings.by_hand = again(dead, survivor)
     words = ["step", name, *(["--host", host] if host else []), *named(dead, survivor)]
     program(inventory, *words, *(["--yes", yes] if yes else []))
 

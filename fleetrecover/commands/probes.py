@@ -512,6 +512,8 @@ def parse_pin(text: str) -> RunManifest:
             host=str(value.get("host", "")),
             naming=str(value.get("naming", "")),
             bump=None if value.get("bump") is None else int(value["bump"]),
+            loss_start=None if value.get("loss_start") is None else int(moment(value["loss_start"])),
+            loss_end=None if value.get("loss_end") is None else int(moment(value["loss_end"])),
         ),
     )
 

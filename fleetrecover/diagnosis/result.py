@@ -9,7 +9,9 @@ from fleetrecover.cluster.members import ClusterMember, quorum, voting
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.diagnosis.finding import Finding, forbidding, ranked
+from fleetrecover.facts import Survey
 from fleetrecover.survivor.choice import Choice
+from fleetrecover.survivor.loss import LossWindow, loss_window
 
 
 class Verdict(StrEnum):
@@ -56,6 +58,10 @@ class Diagnosis:
     def refusal(self) -> Finding | None:
         """The finding that forbids the remedy, without changing the verdict."""
         return forbidding(self.remedy, self.findings)
+
+    def loss_window(self, survey: Survey) -> LossWindow | None:
+        """Return when the writes were made that the remedy, or the run that it finishes, may lose; None if it loses none."""
+        return loss_window(self.choice if self.remedy in (Remedy.RESET, Remedy.BLOCKED) else None, survey, self.seats)
 
 
 def blocked(

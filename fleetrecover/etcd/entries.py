@@ -11,6 +11,7 @@ import re
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import protobuf
+from fleetrecover.etcd.clock import renew_time
 from fleetrecover.etcd.membership import (
     Attributes,
     Change,
@@ -72,6 +73,17 @@ def read_kind(payload: bytes) -> int | None:
 def kind_name(kind: int) -> str:
     """Name a kind: "put", "txn", …; "empty" for a leader's first entry; "other" for what is not known."""
     return _NAMES.get(kind, "other")
+
+
+def renewal(payload: bytes) -> float | None:
+    """Return the `renewTime` of the Kubernetes Lease that an ordinary entry puts, alone or in a transaction; else None."""
+    try:
+        for number in (4,) if payload[0] == 0x22 else (6, 2, 2):  # put; or txn, success, put
+            payload = protobuf.content(protobuf.message(payload, {number: BYTES}), number)
+        put = protobuf.message(payload, {1: BYTES, 2: BYTES})
+    except FormatError:
+        return None
+    return renew_time(protobuf.content(put, 1), protobuf.content(put, 2))
 
 
 def parse_entry(name: str, data: bytes, start: int, end: int) -> tuple[int, int, int, int, int]:

@@ -142,6 +142,8 @@ class Log:
       an empty entry, before all others (raft.becomeLeader), and a forced reset with changes of membership: so the entry that
       was before it when it was written is not the one that is there now.
     - `v2`: v2 store data that prevents a newer etcd from starting; see `stops`.
+    - `renewed`: a Unix time before which every acknowledged write is in this log, from the Kubernetes Leases in its last
+      committed entries; None if it has none.
     """
 
     node_id: int
@@ -170,6 +172,7 @@ class Log:
     grafted: int = 0
     by_record: bool = False
     v2: V2Left = field(default_factory=V2Left)
+    renewed: float | None = None
 
     def stops(self, version: tuple[int, ...]) -> bool:
         """Return whether leftover v2 data prevents that minor version of etcd, such as (3, 6), from starting.

@@ -20,14 +20,15 @@ from __future__ import annotations
 import re
 from array import array
 from bisect import bisect_right
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import pairwise
+from itertools import islice, pairwise
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import protobuf
 from fleetrecover.etcd import snap as snap_format
+from fleetrecover.etcd.clock import LEASES
 from fleetrecover.etcd.crc import crc32c, rolling
 from fleetrecover.etcd.entries import (
     ASKED_V2,
@@ -45,6 +46,7 @@ from fleetrecover.etcd.entries import (
     parse_entry,
     publication,
     read_kind,
+    renewal,
 )
 from fleetrecover.etcd.frames import (
     CRC,
@@ -120,6 +122,9 @@ __all__ = [
 MAX_CHANGES = 200_000
 MAX_SNAPSHOTS = 100_000
 MAX_INDEX = (1 << 63) - 1
+
+_LEASE_ENTRIES = 4096  # kept while reading; more than a leader accepts without committing them
+_RENEWALS = 4  # the earliest of so many counts, in case one client's clock is ahead
 
 _NAME = re.compile(r"([0-9a-f]{16})-([0-9a-f]{16})\.wal")
 
@@ -298,6 +303,7 @@ class _Stretch:
     kinds: bytearray = field(default_factory=bytearray)
     runs: list[tuple[int, int]] = field(default_factory=list)
     changes: list[Change] = field(default_factory=list)
+    leases: deque[tuple[int, bytes]] = field(default_factory=lambda: deque(maxlen=_LEASE_ENTRIES))
 
     @property
     def next(self) -> int:
@@ -312,6 +318,13 @@ class _Stretch:
             self.runs.pop()
         while self.changes and self.changes[-1].index >= index:
             self.changes.pop()
+        while self.leases and self.leases[-1][0] >= index:
+            self.leases.pop()
+
+    def renewed(self, commit: int) -> float | None:
+        """Return the time of the last committed Lease renewals. A leader that is cut off logs more, but commits none."""
+        times = (renewal(payload) for index, payload in reversed(self.leases) if index <= commit)
+        return min(islice(filter(None, times), _RENEWALS), default=None)
 
     def term_at(self, index: int) -> int:
         return self.runs[bisect_right(self.runs, index, key=lambda run: run[1]) - 1][0]
@@ -461,6 +474,8 @@ class _Reader:
                     if change is not None:
                         self._keep(change, name, payload)
                         asks = PUBLISHED_V2 if asks in ASKED_V2 else asks
+                if data.find(LEASES, payload, payload + 48) >= 0:
+                    stretch.leases.append((index, data[payload:end]))
                 if first in MAY_READ:
                     asks = read_kind(data[payload : payload + 32]) or asks
                 stretch.kinds.append(asks)
@@ -584,6 +599,7 @@ class _Reader:
             grafted=stretch.grafted(base),
             by_record=record is not None,
             v2=stretch.left_of_v2(snap is not None and snap.foreign),
+            renewed=stretch.renewed(state.commit),
         )
 
     def _hard_state(self) -> HardState:

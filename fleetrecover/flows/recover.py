@@ -137,7 +137,8 @@ class _Recover(Flow[Planned, RecoveryReport]):
         }
 
     def work(self, seen: Observation[Planned], grip: RunHandle) -> RecoveryReport:
-        return replace(_Run(self.means, self.wish, grip).go(seen.survey, *seen.plan), losses=seen.losses)
+        report = _Run(self.means, self.wish, grip).go(seen.survey, *seen.plan)
+        return replace(report, losses=seen.losses, loss_window=seen.plan[0].loss_window(seen.survey))
 
     def ended(self, result: RecoveryReport) -> Mapping[str, Any]:
         return {"outcome": result.outcome, "report": report_document(result)}

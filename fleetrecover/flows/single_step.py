@@ -171,18 +171,18 @@ def named(done: Sequence[s.Step]) -> list[str]:
     return list(dict.fromkeys(step.node for step in own or done))
 
 
-def by_hand(step: s.Step) -> str:
+def by_hand(step: s.Step, options: str = "") -> str:
     """Return the command that runs a step, with the step's name: a `fab` task, or else `fleetrecover recover`."""
-    typed = f"`fab {step.tasks[0]}`" if step.tasks else "`fleetrecover recover`"
+    typed = f"`fab {step.tasks[0]}{options}`" if step.tasks else "`fleetrecover recover`"
     return _("{commands} ({text}, on {node})", commands=typed, text=step.words, node=step.node)
 
 
-def what_next(plan: Plan, done: Sequence[s.Step]) -> str:
-    """Return the next command after these steps of the plan are done."""
+def what_next(plan: Plan, done: Sequence[s.Step], options: str = "") -> str:
+    """Return the next command after these steps of the plan are done. A task repeats `options`."""
     left = [step for step in plan.steps if all(step is not each for each in done)]
     if left:
         return _(
             "next: {by_hand}",
-            by_hand=by_hand(next((step for step in left if not isinstance(step, s.OwnAffair)), left[0])),
+            by_hand=by_hand(next((step for step in left if not isinstance(step, s.OwnAffair)), left[0]), options),
         )
     return _("every step is done; next: `fleetrecover recover` verifies the cluster and finishes the run")

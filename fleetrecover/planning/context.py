@@ -16,6 +16,7 @@ from fleetrecover.language import _
 from fleetrecover.planning.methods.estimates import Link
 from fleetrecover.planning.plan import LeftOutReason, Method, RevisionChange
 from fleetrecover.runtime import Runtime, runtime_of
+from fleetrecover.survivor.loss import LossWindow
 
 
 @dataclass(kw_only=True)
@@ -32,6 +33,7 @@ class PlanContext:
     open_run: ActiveRun | None = None  # the run that this plan resumes
     work_dir: WorkDir | None = None  # --work-dir as found on the survivor's host
     link: Link = field(default_factory=Link)
+    loss_window: LossWindow | None = None
 
     # Decided or collected during planning.
     survivor: str | None = None
@@ -69,6 +71,7 @@ class PlanContext:
             open_run=active if active is not None and active.run == run else None,
             work_dir=work_dir,
             link=link or Link(),
+            loss_window=diagnosis.loss_window(survey),
         )
 
     @property

@@ -34,12 +34,15 @@ def recovery_manifest(ctx: PlanContext, survivor: str | None) -> RunManifest:
     was_reset = ctx.open_run is not None and ctx.open_run.pinned and ctx.open_run.kind == Remedy.RESET
     kind = Remedy.RESET if ctx.remedy is Remedy.RESET or was_reset else Remedy.REPAIR
     decided = ctx.revision is not None and ctx.revision.action in (RevisionAction.RAISE, RevisionAction.NONE)
+    start, end = ctx.loss_window.bounds if ctx.loss_window is not None and kind is Remedy.RESET else (None, None)
     return replace(
         base_manifest(ctx, kind.value, survivor or ""),
         meant=tuple(sorted(ctx.options.meant)),
         names_only=ctx.names_only,
         method=ctx.method.name if ctx.method else ctx.open_run.method if ctx.open_run else RESET,
         bump=ctx.bump if decided else None,
+        loss_start=start,
+        loss_end=end,
     )
 
 
@@ -75,6 +78,7 @@ def open_run(ctx: PlanContext, node: NodeFacts, survivor: str | None) -> list[St
         grown = (run_dir.pin.names_only and not manifest.names_only) or not {*manifest.meant} <= {*run_dir.pin.meant}
         # A resumed run takes its bump from the record, so a survivor that is no longer provably complete must change that.
         same = same and (manifest.bump or 0) <= (run_dir.pin.bump or 0)
+        same = same and manifest.loss_start == run_dir.pin.loss_start
         if not grown and (same or ctx.remedy is not Remedy.RESET):
             return []
     return [OpenRun(*ctx.where(node), manifest, theirs)]

@@ -23,6 +23,7 @@ from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps.base import Stage
 from fleetrecover.survivor.choice import Choice
+from fleetrecover.survivor.loss import LossWindow
 
 SCHEMA = 1
 
@@ -62,7 +63,13 @@ def diagnosis_document(survey: Survey, diagnosis: Diagnosis) -> dict[str, Any]:
         "survivor": choice_document(diagnosis.choice),
         "run": diagnosis.open_run.run if diagnosis.open_run else None,
         "findings": [finding_document(finding) for finding in diagnosis.findings],
+        **_window_field(diagnosis.loss_window(survey)),
     }
+
+
+def _window_field(window: LossWindow | None) -> dict[str, Any]:
+    """Return the key `loss_window` with Unix times, or nothing if no write is at risk."""
+    return {} if window is None else {"loss_window": dict(zip(("start", "end"), window.bounds, strict=True))}
 
 
 def log_document(node: NodeFacts) -> dict[str, Any] | None:
@@ -284,6 +291,7 @@ def report_document(report: RecoveryReport) -> dict[str, Any]:
         "next": report.next or None,
         "steps": [outcome_document(outcome) for outcome in report.outcomes],
         **losses_field(report.losses),
+        **_window_field(report.loss_window),
     }
 
 

@@ -13,6 +13,7 @@ from fleetrecover.language import _
 from fleetrecover.planning.conclusion import Excluded
 from fleetrecover.planning.plan import RevisionChange
 from fleetrecover.survivor.choice import Choice
+from fleetrecover.survivor.loss import LossWindow
 
 
 @dataclass(frozen=True)
@@ -64,6 +65,7 @@ class RecoveryReport:
     again: str = _("fix that, then run the same command again")
     losses: Losses | None = None
     revision: RevisionChange | None = None
+    loss_window: LossWindow | None = None
 
     @property
     def keeps(self) -> bool:

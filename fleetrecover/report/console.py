@@ -321,7 +321,7 @@ def print_report(out: Console, report: RecoveryReport, *, whole: bool = False) -
     prose(out, _result(report), then="  ", style="bold")
     if whole:
         print_times(out, report.seconds_to_writable, report.seconds_to_whole)
-    for line in after_recovery(report.survivor if report.remedy is Remedy.RESET else None):
+    for line in after_recovery(report.survivor if report.remedy is Remedy.RESET else None, report.loss_window):
         prose(out, line, then="  ")
     if warning := revision_warning(report.revision):
         prose(out, warning, then="  ", style="bold yellow")

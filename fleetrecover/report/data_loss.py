@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from datetime import UTC, datetime
 
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.rules.replicas import POSSIBLE_LOSS
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.language import _, counted, joined
+from fleetrecover.language import _
 from fleetrecover.survivor.choice import CONDITION, Choice, ProofKind
 from fleetrecover.survivor.loss import LossWindow, loss_window
 
@@ -24,19 +23,20 @@ def data_loss(survey: Survey, diagnosis: Diagnosis) -> list[str]:
     choice = diagnosis.choice
     if survey.content_hashes and (replaced := [node for node in survey.healthy if node.damage]):
         return [_("yes (you chose the survivor)"), *_other_content(survey, replaced)]
-    if choice is None or not rests_on_survivor(diagnosis):
-        return [_("none")]
+    rests = choice is not None and rests_on_survivor(diagnosis)
+    window = loss_window(choice if rests else None, survey, diagnosis.seats)
+    possible = _("possible (best available, not proven complete)")
+    if choice is None or not rests:  # the run that rebuilt the cluster may still be open
+        return [_("none")] if window is None else [possible, window.text]
+    if window is None:
+        return [_("none (provably complete, {condition})", condition=CONDITION)]
     chosen = (
         [_("--survivor {survivor} discards {loses}.", survivor=choice.survivor, loses=choice.loses)]
         if choice.loses
         else []
     )
-    if choice.proof is ProofKind.COMPLETE and not chosen:
-        return [_("none (provably complete, {condition})", condition=CONDITION)]
-    result = _("yes (you chose the survivor)") if chosen else _("possible (best available, not proven complete)")
-    window = loss_window(choice, survey, diagnosis.seats)
-    doubts = [_("Reason: {doubt}.", doubt=doubt) for doubt in choice.doubts if not doubt.endswith(choice.damage)]
-    return [result, *chosen, *_damage(choice), *(_window(window, choice) if window else doubts)]
+    result = _("yes (you chose the survivor)") if chosen else possible
+    return [result, *chosen, *_damage(choice), window.text, *_reasons(survey, diagnosis, choice)]
 
 
 def _other_content(survey: Survey, replaced: Sequence[NodeFacts]) -> list[str]:
@@ -58,56 +58,23 @@ def _damage(choice: Choice) -> list[str]:
     return [_("On {survivor}, {loss}.", survivor=choice.survivor, loss=loss) for loss in choice.damage]
 
 
-def _window(window: LossWindow, choice: Choice) -> list[str]:
-    names, survivor = joined(", ", window.members), choice.survivor
-    lines = [
-        _duration(window, names, survivor),
-        _("Any writes committed without {survivor} are lost.", survivor=survivor),
+def _reasons(survey: Survey, diagnosis: Diagnosis, choice: Choice) -> list[str]:
+    if not choice.missing:
+        return [_("Reason: {doubt}.", doubt=doubt) for doubt in choice.doubts if not doubt.endswith(choice.damage)]
+    present = {seat.label for seat in diagnosis.seats if seat.host and survey.node(seat.host).has_member}
+    if present.issuperset(choice.missing):
+        return []
+    return [
+        _("Any writes committed without {survivor} are lost.", survivor=choice.survivor),
+        _("If a missing disk still exists, reattach it before you recover."),
     ]
-    if window.failed_elections:
-        elections = counted(window.failed_elections, "failed election")
-        lines.append(
-            _(
-                "The window may be longer: {survivor} logged {elections}.",
-                survivor=survivor,
-                elections=elections,
-            )
-        )
-    return [*lines, _("If a missing disk still exists, reattach it before you recover.")]
 
 
-def _duration(window: LossWindow, names: str, survivor: str) -> str:
-    if window.last_write is None:
-        return _("It is not known how long {names} ran without {survivor}.", names=names, survivor=survivor)
-    time = datetime.fromtimestamp(window.last_write, UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
-    if window.seconds is None:
-        return _(
-            "{names} ran for an unknown time after {survivor}'s last write ({time}).",
-            names=names,
-            survivor=survivor,
-            time=time,
-        )
-    if window.seconds <= 0:
-        return _(
-            "{names} stopped no later than {survivor}'s last write ({time}).",
-            names=names,
-            survivor=survivor,
-            time=time,
-        )
-    return _(
-        "{names} ran for up to {seconds:,} s after {survivor}'s last write ({time}).",
-        names=names,
-        seconds=max(1, round(window.seconds)),
-        survivor=survivor,
-        time=time,
-    )
-
-
-def after_recovery(choice: Choice | None) -> Sequence[str]:
+def after_recovery(choice: Choice | None, window: LossWindow | None = None) -> Sequence[str]:
     """Return the reminder for the end of a recovery that may have lost writes."""
+    damage = _damage(choice) if choice is not None else []
+    if window is not None and (choice is None or window.last_write is not None):
+        return (*damage, window.text)
     if choice is None or (choice.proof is ProofKind.COMPLETE and not choice.loses):
         return ()
-    return (
-        *_damage(choice),
-        _("Any writes that never reached {survivor} are lost.", survivor=choice.survivor),
-    )
+    return (*damage, _("Any writes that never reached {survivor} are lost.", survivor=choice.survivor))

@@ -10,6 +10,7 @@ from fleetrecover.language import _, formatted, joined
 from fleetrecover.report.outcomes import outcome_name
 from fleetrecover.report.timeline import Session, Timeline
 from fleetrecover.survivor.choice import CONDITION
+from fleetrecover.survivor.loss import LossWindow
 
 KEEPING = ("KeepData", "KeepElsewhere", "Fence", "AdoptRestored")
 """The steps whose result names a backup."""
@@ -31,7 +32,7 @@ def summary(story: Timeline) -> list[tuple[str, str]]:
     rows = [
         (_("outcome"), outcome_name(story.outcome) + story.shortfall),
         (_("survivor"), formatted("{}: {}", choice["name"], choice.get("why") or "") if choice.get("name") else ""),
-        (_("what may be lost"), _lost(choice, str(first.diagnosis.get("remedy") or "")) if first is not None else ""),
+        (_("what may be lost"), _lost(choice, first.diagnosis) if first is not None else ""),
         (_("downtime"), _outage(story)),
         ("revision", _revisions(story)),
         (_("content"), _content(story)),
@@ -39,8 +40,13 @@ def summary(story: Timeline) -> list[tuple[str, str]]:
     return [(title, text) for title, text in rows if text]
 
 
-def _lost(choice: Mapping[str, Any], remedy: str) -> str:
-    if remedy in ("start", "repair", "finish"):
+def _lost(choice: Mapping[str, Any], diagnosis: Mapping[str, Any]) -> str:
+    if (window := diagnosis.get("loss_window")) is not None:
+        sentence = LossWindow.between(window.get("start"), window.get("end")).text
+        if choice.get("loses"):
+            return _("{window} --survivor discards {loses}.", window=sentence, loses=choice["loses"])
+        return _("{window} The data is the best available, not proven complete.", window=sentence)
+    if diagnosis.get("remedy") in ("start", "repair", "finish"):
         return _("nothing: no data was reset")
     if not choice:
         return ""

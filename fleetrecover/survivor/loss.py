@@ -1,7 +1,7 @@
-"""Estimates how much data may be missing when too few logs are readable for a proof.
+"""Says when the writes were made that a recovery may lose.
 
-The estimates use file and container timestamps, corrected for clock offsets. A member without a leader also writes its
-WAL at every failed election.
+The window must contain every lost write, so its start can only be too early and its end only too late. File times move when
+etcd restarts or votes, and cannot give the start. It comes from the Kubernetes Leases in the survivor's WAL, or is unknown.
 """
 
 from __future__ import annotations
@@ -12,9 +12,11 @@ from itertools import pairwise
 
 from fleetrecover.cluster.instances import noun_for, own_container
 from fleetrecover.cluster.members import ClusterMember, quorum
+from fleetrecover.cluster.options import Remedy
+from fleetrecover.cluster.runs import find_open_run, run_of
 from fleetrecover.etcd.wal import parse_name
-from fleetrecover.facts import Container, NodeFacts, Survey
-from fleetrecover.language import _, counted, joined, ngettext
+from fleetrecover.facts import Container, NodeFacts, RunManifest, Survey
+from fleetrecover.language import _, joined
 from fleetrecover.survivor.choice import Choice, ProofKind
 from fleetrecover.util.timestamps import iso, seconds
 
@@ -23,121 +25,95 @@ MIN_SPAN = 10
 
 @dataclass(frozen=True)
 class LossWindow:
-    """How long the `members` whose WALs are missing may have accepted writes without the survivor.
+    """When the `members` whose WALs are missing may have accepted writes without the survivor.
 
-    `last_write` is the survivor's, in seconds since the epoch. `seconds` is None if any of the members left no trace of
-    when it stopped. After `failed_elections` the survivor's files may be newer than its last write.
+    The survivor has every write from before `last_write`, a Unix time, and the window lasts for `seconds`. Either is None if
+    it is unknown. `failed_elections` is not set any more.
     """
 
     members: tuple[str, ...]
     last_write: float | None
     seconds: float | None
-    failed_elections: int
+    failed_elections: int = 0
+
+    @classmethod
+    def between(cls, start: float | None, end: float | None, members: tuple[str, ...] = ()) -> LossWindow:
+        """Return the window between two times. An end that contradicts the start is dropped."""
+        return cls(members, start, end - start if start is not None and end is not None and end > start else None)
+
+    @property
+    def bounds(self) -> tuple[int | None, int | None]:
+        """The start and the end, as Unix times."""
+        if self.last_write is None:
+            return None, None
+        return int(self.last_write), None if self.seconds is None else int(self.last_write + self.seconds)
+
+    @property
+    def text(self) -> str:
+        """The window as one sentence."""
+        start, end = self.bounds
+        if start is None:
+            return _("The loss window is unknown.")
+        if end is None:
+            return _("Writes after {start} may be lost.", start=iso(start))
+        first, last = iso(start).removesuffix(" UTC"), iso(end)
+        same_day = start // 86_400 == end // 86_400
+        return _("Writes between {start} and {end} may be lost.", start=first, end=last[11:] if same_day else last)
 
 
-def loss_window(choice: Choice, survey: Survey, members: Sequence[ClusterMember]) -> LossWindow | None:
-    """Return the window in which writes may be lost; None if the choice is proven, or no WAL is missing."""
-    if choice.proof is ProofKind.COMPLETE or not choice.missing:
+def loss_window(choice: Choice | None, survey: Survey, members: Sequence[ClusterMember]) -> LossWindow | None:
+    """Return the window in which writes may be lost, as the open run has recorded it or else from the disks.
+
+    It is None if the survivor is provably complete, or if no cluster is rebuilt from a survivor.
+    """
+    manifest, pinned = _open_reset(survey)
+    missing = choice.missing if choice is not None else ()
+    recorded = LossWindow.between(manifest.loss_start, manifest.loss_end, missing) if manifest is not None else None
+    if manifest is not None and pinned:  # the disks no longer show what was known when the run began
+        return None if manifest.bump == 0 else recorded
+    if choice is None or (choice.proof is ProofKind.COMPLETE and not choice.loses):
         return None
-    survivor, hosts = survey.node(choice.survivor), {member.label: member.host for member in members}
-    last_write = last_entry(survivor)
-    stopped = [sign[0] for label in choice.missing if (sign := _last_seen_on(survey, hosts.get(label))) is not None]
-    gap = max(stopped) - last_write if last_write is not None and len(stopped) == len(choice.missing) else None
-    elections = survivor.log.hard_state.term - survivor.log.last.term if survivor.log is not None else 0
-    return LossWindow(tuple(choice.missing), last_write, gap, max(0, elections))
+    start = _start(survey, survey.node(choice.survivor))
+    if manifest is not None and (manifest.survivor, manifest.loss_start) == (choice.survivor, start):
+        return recorded
+    hosts = {member.label: member.host for member in members}
+    signs = [last_seen(survey, survey.node(host)) if (host := hosts.get(label)) else None for label in missing]
+    # The times are cut off at the second. The members that --survivor passes over may have gone on for longer.
+    end = max(int(sign[0]) + 1 for sign in signs if sign) if signs and all(signs) and not choice.loses else None
+    return LossWindow.between(start, end, missing)
+
+
+def _open_reset(survey: Survey) -> tuple[RunManifest | None, bool]:
+    """Return the manifest of the open run if that rebuilds the cluster, and whether the run has moved data."""
+    run = find_open_run(survey)
+    if run is None or run.kind != Remedy.RESET:
+        return None, False
+    manifests = [each for each in run_of(survey, run.run).manifests if each.kind == Remedy.RESET]
+    return max(manifests, key=lambda each: (each.survivor == run.survivor, each.chose(""))), run.pinned
+
+
+def _start(survey: Survey, survivor: NodeFacts) -> int | None:
+    """Return a time before which the survivor has every write, by the bastion's clock or earlier."""
+    if survivor.log is None or survivor.log.renewed is None or (survivor.pair and survivor.pair.base.doubt):
+        return None  # a database that is in doubt may lack writes of any age
+    renewed = survivor.log.renewed - max(0.0, *(node.clock_offset or 0.0 for node in survey.nodes))
+    return int(min(renewed, last_entry(survivor) or renewed))
 
 
 def may_miss(choice: Choice, survey: Survey, known: Sequence[ClusterMember]) -> tuple[str, ...]:
     """Return the sentences that describe the possible loss; none if the choice is provably complete."""
-    if choice.proof is ProofKind.COMPLETE or not choice.missing:
+    window = loss_window(choice, survey, known)
+    if window is None or choice.proof is ProofKind.COMPLETE or not choice.missing:
         return ()
-    survivor = survey.node(choice.survivor)
-    ended = last_entry(survivor)
-    rate = entries_per_second(survivor)
-    hosts = {member.label: member.host for member in known}
-    signs = {label: _last_seen_on(survey, hosts.get(label)) for label in choice.missing}
-    sentences = [
-        _describe_member(label, sign, choice.survivor, ended, rate) for label, sign in signs.items() if sign is not None
-    ]
-    unknown = [label for label, sign in signs.items() if sign is None]
-    sentences += [_unknown(unknown, choice.survivor, ended, rate)] if unknown else []
+    sentences = [window.text]
     needed = quorum(choice.voters)
     if len(choice.missing) >= needed:
         who = _("{needed} of {missing}", needed=needed, missing=joined(", ", choice.missing))
         who = joined(_(" and "), choice.missing) if len(choice.missing) == needed == 2 else who
         sentences.append(_("only writes that {user} committed without the readable members are at risk", user=who))
-    if survivor.log is not None and survivor.log.hard_state.term > survivor.log.last.term:
-        failed = survivor.log.hard_state.term - survivor.log.last.term
-        sentences.append(
-            _(
-                "{survivor} logged {elections} after its last write, so the loss window may be longer",
-                survivor=choice.survivor,
-                elections=counted(failed, "failed election"),
-            )
-        )
+    if (rate := entries_per_second(survey.node(choice.survivor))) is not None:
+        sentences.append(_("{survivor} was writing {rate:.1f} entries a second", survivor=choice.survivor, rate=rate))
     return tuple(sentences)
-
-
-def _last_seen_on(survey: Survey, host: str | None) -> tuple[float, str] | None:
-    return last_seen(survey, survey.node(host)) if host is not None else None
-
-
-def _unknown(labels: Sequence[str], survivor: str, ended: float | None, rate: float | None) -> str:
-    """Describe the members that have no last-seen time."""
-    names = joined(", ", labels)
-    more = _("{names} may have had more writes, and there is no evidence of how many", names=names)
-    if ended is not None:
-        more += _(": {survivor}'s WAL was last written {time}", survivor=survivor, time=iso(ended))
-    tail = (
-        "" if rate is None else _(" ({survivor} was writing {rate:.1f} entries a second)", survivor=survivor, rate=rate)
-    )
-    return ngettext(
-        "{more}. Find out when it was last seen (monitoring, the hypervisor): writes acknowledged without {survivor} "
-        "until then are missing{tail}",
-        "{more}. Find out when they were last seen (monitoring, the hypervisor): writes acknowledged without "
-        "{survivor} until then are missing{tail}",
-        len(labels),
-        more=more,
-        survivor=survivor,
-        tail=tail,
-    )
-
-
-def _describe_member(
-    label: str, sign: tuple[float, str], survivor: str, ended: float | None, rate: float | None
-) -> str:
-    moment, what = sign
-    if ended is None:
-        return _(
-            "{label} may have had more writes: it was last seen {time} ({subject})",
-            label=label,
-            time=iso(moment),
-            subject=what,
-        )
-    end = _("{survivor}'s WAL was last written {time}", survivor=survivor, time=iso(ended))
-    gap = moment - ended
-    if gap <= 0:
-        return _(
-            "{label} seems to have stopped before {survivor}: it was last seen {time} ({subject}), and {end}. Only "
-            "writes in flight at that moment are likely to be at risk",
-            label=label,
-            survivor=survivor,
-            time=iso(moment),
-            subject=what,
-            end=end,
-        )
-    count = "" if rate is None else _(" (about {gap:,.0f} writes)", gap=gap * rate)
-    return _(
-        "{label} ran for up to {gap:,.0f} s{count} longer than {survivor}: it was last seen {time} ({subject}), and "
-        "{end}",
-        label=label,
-        gap=gap,
-        count=count,
-        survivor=survivor,
-        time=iso(moment),
-        subject=what,
-        end=end,
-    )
 
 
 def last_entry(node: NodeFacts) -> float | None:

@@ -30,6 +30,11 @@ def put(key: str, value: str = "v") -> bytes:
     return bytes_field(4, request) + bytes_field(100, varint_field(1, 7))
 
 
+def lease(seconds: int) -> bytes:
+    """Return a Kubernetes Lease that was renewed at that Unix time, as the API server stores it."""
+    return b"k8s\0" + bytes_field(2, bytes_field(2, bytes_field(4, varint_field(1, seconds))))
+
+
 def conf_change(kind: int, member_id: int, member: dict[str, Any] | None = None, *, request: int = 1) -> bytes:
     """A raftpb.ConfChange: kind 0 add, 1 remove, 2 update, 3 add learner. `request`: its id, 0 for what a forced reset writes."""
     context = bytes_field(4, json.dumps({"id": member_id, **member}).encode()) if member is not None else b""

@@ -192,7 +192,7 @@ def test_an_act_that_several_findings_call_for_is_said_once() -> None:
     screen = Screen(160)
     judging.print_diagnosis(screen.out, *fleet(5)[:2], whole=True)
     assert screen.text.count("if a missing member's disk") == 1
-    assert screen.text.count("may have had more writes") == 1, "members without a sign of life stand together"
+    assert screen.text.count("warning The loss window is unknown") == 1
 
 
 def test_the_outline_names_each_node_once() -> None:

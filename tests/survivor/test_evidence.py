@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import socket
 import subprocess
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
 from cryptography import x509
@@ -121,13 +122,13 @@ class TestEmptied:
 # --- how much may be missing ---
 
 
-def test_how_much_a_missing_member_may_hold_is_told_in_seconds_and_writes() -> None:
+def test_how_much_a_missing_member_may_hold_is_told_as_a_window_and_a_rate() -> None:
     signs = (
         LastWrite("0000000000000000-0000000000000000.wal", NOON - 300),
         LastWrite("0000000000000001-0000000000000065.wal", NOON - 100),
         LastWrite("db", NOON - 100),
     )
-    survivor = node(1, log(1, [(2, 500)]), signs=signs, containers=(container("exited"),))
+    survivor = node(1, replace(log(1, [(2, 500)]), renewed=NOON - 102), signs=signs, containers=(container("exited"),))
     ended = container("exited", finished_at="2026-01-02T11:58:50.5Z")
     found = diagnose(
         survey(survivor, node(2, containers=(ended,)), node(3, reachable=False, cli_version=None, containers=())),
@@ -135,22 +136,18 @@ def test_how_much_a_missing_member_may_hold_is_told_in_seconds_and_writes() -> N
     )
     assert found.choice is not None
     told = found.choice.may_miss
-    assert told[0].startswith(
-        "etcd2 ran for up to 30 s (about 60 writes) longer than etcd1: it was last seen 2026-01-02 11:58:50"
-    )
-    assert "there is no evidence of how many" in told[1] and "2.0 entries a second" in told[1]
+    assert told[0] == "Writes after 2026-01-02 11:58:18 UTC may be lost."
+    assert "2.0 entries a second" in told[2]
     assert codes(found).count("may-be-missing") == 3
 
 
 def test_what_is_started_again_on_an_emptied_disk_is_no_sign_of_the_data_that_was_there() -> None:
-    survivor = node(1, log(1, [(2, 500)]), containers=(container("exited"),))
+    survivor = node(1, replace(log(1, [(2, 500)]), renewed=NOON - 102), containers=(container("exited"),))
     fresh = node(2, containers=(container("restarting"),), signs=(LastWrite("db", NOON),))
     gone = node(3, reachable=False, cli_version=None, containers=())
     found = diagnose(survey(survivor, fresh, gone), RecoverOptions(frozenset({"etcd3"})))
     assert found.choice is not None
-    assert found.choice.may_miss[0].startswith(
-        "etcd2, etcd3 may have had more writes, and there is no evidence of how many"
-    )
+    assert found.choice.may_miss[0] == "Writes after 2026-01-02 11:58:18 UTC may be lost."
 
 
 def test_nothing_may_be_missing_where_it_is_proven() -> None:

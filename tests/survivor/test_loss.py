@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from datetime import UTC, datetime
 from typing import Any
 
 import pytest
 
 from fleetrecover.cluster.members import ClusterMember
-from fleetrecover.facts import LastWrite, NodeFacts
+from fleetrecover.facts import LastWrite, NodeFacts, RunDir, RunManifest
 from fleetrecover.survivor.choice import Choice, ProofKind
 from fleetrecover.survivor.loss import LossWindow, entries_per_second, last_entry, last_seen, loss_window, may_miss
 from fleetrecover.util.timestamps import seconds
@@ -23,7 +22,8 @@ SIGNS = (LastWrite(WAL, NOON - 300), LastWrite(NEXT, NOON - 100), LastWrite("db"
 
 
 def chief(*signs: LastWrite, **more: Any) -> NodeFacts:
-    return node(1, log(1, [(2, 500)], term=more.pop("term", None)), signs=signs, containers=(), **more)
+    found = replace(log(1, [(2, 500)], term=more.pop("term", None)), renewed=more.pop("renewed", NOON - 102.5))
+    return node(1, found, signs=signs, containers=(), **more)
 
 
 def ended(number: int, moment: str) -> NodeFacts:
@@ -46,46 +46,38 @@ def test_nothing_is_said_where_nothing_can_be_missing() -> None:
     assert told(chief(*SIGNS, term=9)) == []
 
 
-AFTER, BEFORE = "2026-01-02T11:58:21Z", "2026-01-02T11:58:20Z"
+AFTER, BEFORE = "2026-01-02T11:58:50.9Z", "2026-01-02T11:58:10Z"
+RESTARTED = (LastWrite(NEXT, NOON), LastWrite("db", NOON))
+BETWEEN = "Writes between 2026-01-02 11:58:17 and 11:58:51 UTC may be lost."
 
 
 @pytest.mark.parametrize(
-    ("signs", "missing", "says"),
+    ("survivor", "missing", "says"),
     [
-        (
-            SIGNS,
-            ended(2, AFTER),
-            "etcd2 ran for up to 1 s (about 2 writes) longer than etcd1: it was last seen 2026-01-02 11:58:21",
-        ),
-        (SIGNS, ended(2, BEFORE), "etcd2 seems to have stopped before etcd1"),
-        (SIGNS[1:], ended(2, AFTER), "etcd2 ran for up to 1 s longer than etcd1: "),
-        (
-            (),
-            ended(2, AFTER),
-            "etcd2 may have had more writes: it was last seen 2026-01-02 11:58:21 UTC (its container exited)",
-        ),
-        (
-            SIGNS,
-            gone(2),
-            "may have had more writes, and there is no evidence of how many: etcd1's WAL was last written 2026-01-02 11:58:20",
-        ),
-        (SIGNS, gone(2), "when it was last seen"),
-        (SIGNS, gone(2), "without etcd1 until then are missing (etcd1 was writing 2.0 entries a second)"),
-        ((), gone(2), "there is no evidence of how many. Find out"),
+        (chief(*SIGNS), (ended(2, BEFORE), ended(3, AFTER)), BETWEEN),
+        (chief(*RESTARTED, term=9), (ended(2, AFTER),), BETWEEN),
+        (chief(*RESTARTED, renewed=NOON - 42.5, clock_offset=60.0), (ended(2, AFTER),), BETWEEN),
+        (chief(LastWrite("db", NOON - 103), renewed=NOON + 900), (ended(2, AFTER),), BETWEEN),
+        (chief(*SIGNS), (ended(2, "2026-01-03T00:00:00Z"),), "11:58:17 and 2026-01-03 00:00:01 UTC"),
+        (chief(*SIGNS), (ended(2, AFTER), gone(3)), "Writes after 2026-01-02 11:58:17 UTC may be lost."),
+        (chief(*SIGNS), (ended(2, BEFORE),), "Writes after 2026-01-02 11:58:17 UTC may be lost."),
+        (chief(*SIGNS, renewed=None), (ended(2, AFTER),), "The loss window is unknown."),
+    ],
+    ids=[
+        "plain",
+        "restarted",
+        "host's clock ahead",
+        "client's clock ahead",
+        "midnight",
+        "no end",
+        "early end",
+        "no Lease",
     ],
 )
-def test_each_member_without_a_log_is_told_with_its_last_sign_of_life(
-    signs: tuple[LastWrite, ...], missing: NodeFacts, says: str
+def test_the_window_runs_from_the_last_lease_until_the_last_missing_member_stopped(
+    survivor: NodeFacts, missing: tuple[NodeFacts, ...], says: str
 ) -> None:
-    [sentence] = told(chief(*signs), missing)
-    assert says in sentence
-    assert "None" not in sentence
-
-
-def test_those_who_left_no_sign_stand_together() -> None:
-    first, second, _ = told(chief(*SIGNS), gone(2), ended(3, AFTER), gone(4), voters=5)
-    assert first.startswith("etcd3 ran for up to 1 s")
-    assert second.startswith("etcd2, etcd4 may have had more writes, and") and "when they were last seen" in second
+    assert says in told(survivor, *missing)[0]
 
 
 @pytest.mark.parametrize(
@@ -107,13 +99,6 @@ def test_only_a_quorum_of_the_missing_can_have_acknowledged_more(
     ]
     assert len(found) == bool(who)
     assert all(who in each for each in found)
-
-
-@pytest.mark.parametrize(("term", "says"), [(2, ""), (3, "1 failed election after"), (7, "5 failed elections after")])
-def test_elections_that_nobody_won_make_the_last_write_older(term: int, says: str) -> None:
-    found = [each for each in told(chief(*SIGNS, term=term), gone(2)) if "the loss window may be longer" in each]
-    assert len(found) == bool(says)
-    assert all(says in each for each in found)
 
 
 @pytest.mark.parametrize(
@@ -185,14 +170,16 @@ def test_the_year_one_of_a_container_that_never_ended_is_no_moment() -> None:
     assert seconds("2026-01-02T12:00:00.5+00:00") == NOON
 
 
-def test_the_window_ends_when_the_last_missing_member_stopped() -> None:
-    def window(*missing: NodeFacts) -> LossWindow | None:
-        names = tuple(each.name for each in missing)
-        choice = Choice("etcd1", "", ProofKind.BEST, 2, 1, 3, names, ("etcd1",))
-        members = [ClusterMember(number, name, (), False, name) for number, name in enumerate(names, 2)]
-        return loss_window(choice, survey(chief(*SIGNS, term=4), *missing), members)
-
-    early, late = (ended(n, datetime.fromtimestamp(NOON - ago, UTC).isoformat()) for n, ago in ((2, 97), (3, 92)))
-    assert window(early, late) == LossWindow(("etcd2", "etcd3"), NOON - 100, 8.0, 2)
-    assert window(early, gone(3)) == LossWindow(("etcd2", "etcd3"), NOON - 100, None, 2)
-    assert window() is None
+@pytest.mark.parametrize(
+    ("recorded", "window"),
+    [
+        ({"bump": 10**9, "loss_start": 100, "loss_end": 130}, LossWindow((), 100, 30)),
+        ({"bump": 0}, None),
+        ({}, LossWindow((), None, None)),
+    ],
+    ids=["best available", "provably complete", "an earlier release"],
+)
+def test_a_run_that_has_moved_data_keeps_its_window(recorded: dict[str, Any], window: LossWindow | None) -> None:
+    manifest = RunManifest("r1", "prod", "etcd1", "", "reset", **recorded)
+    seen = survey(chief(*RESTARTED, keeps=(RunDir("r1", "/r1", manifest, original=True),)))
+    assert loss_window(None, seen, ()) == window

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import shlex
 from dataclasses import asdict, replace
 from pathlib import Path
@@ -209,8 +208,7 @@ def _print_and_save(found: Survey, diagnosis: Diagnosis, made: Plan, output: Pat
     if settings.by_hand is not None:
         from fleetrecover.flows.single_step import what_next
 
-        first = re.sub(r"`(fab [\w-]+)`", rf"`\1{settings.by_hand}`", what_next(made, ()))
-        say(first)
+        say(what_next(made, (), settings.by_hand))
 
 
 def _print_empty_plan(found: Survey, diagnosis: Diagnosis) -> None:
@@ -337,6 +335,8 @@ def step(
     """Run one kind of step, as the `fab` tasks do."""
     from fleetrecover.flows.single_step import do_next, named, ready, what_next
     from fleetrecover.report.console import print_steps
+    from fleetrecover.report.data_loss import data_loss
+    from fleetrecover.report.overview import print_labelled
     from fleetrecover.report.tables import prose
 
     told = ""
@@ -345,7 +345,7 @@ def step(
     def confirm(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
         nonlocal told
         chosen, __ = ready(plan, task, host)
-        told = what_next(plan, chosen)
+        told = what_next(plan, chosen, settings.by_hand or "")
         done[:] = named(chosen)
         print_steps(
             settings.err,
@@ -353,6 +353,7 @@ def step(
             chosen,
             survey.fleet,
         )
+        print_labelled(settings.err, _("Data loss"), data_loss(survey, diagnosis))
         ask(survey.fleet.cluster, yes)
 
     with open_fleet() as (fleet, transport):

@@ -1,0 +1,99 @@
+"""Every loss window that is stated contains the lost writes, whatever happened to the survivor's files."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import sys
+import time
+from base64 import b64encode
+from datetime import datetime
+from pathlib import Path
+
+import pytest
+
+from benchmarks.faulty import Point
+from fleetrecover.lab import Lab
+from fleetrecover.lab.system import wait_until
+from tests.e2e.conftest import Fleet
+from tests.e2e.faults import killed
+from tests.e2e.tool import ROOT
+from tests.etcd.writers import lease
+
+pytestmark = pytest.mark.lab
+
+WINDOW = re.compile(r"Writes between (\S+) (\S+) and (\S+ )?(\S+) UTC may be lost")
+
+
+def lose_writes(lab: Lab) -> tuple[float, float]:
+    """Lose writes that etcd1 never got, then restart its etcd. Return when the first began and the last was acknowledged."""
+    client = lab.client()
+    for __ in range(6):
+        pair = {"key": b"/registry/leases/kube-system/kube-scheduler", "value": lease(int(time.time()))}
+        body = {name: b64encode(value).decode() for name, value in pair.items()}
+        client.connect("etcd1").request("POST", "/v3/kv/put", body)
+    lab.cut("etcd1")
+    wait_until(lambda: client.healthy("etcd2") and client.healthy("etcd3"), "a leader without etcd1")
+    first = time.time()
+    client.fill("/lost/", 10, host="etcd2")
+    last = time.time()
+    for name in ("etcd2", "etcd3"):
+        lab.shell(name, "docker stop etcd")
+        lab.wipe(name)
+    lab.reconnect("etcd1")
+    wait_until(lambda: time.time() > last + 2, "the file times to be later than the lost writes")
+    lab.shell("etcd1", "docker restart etcd")
+    return first, last
+
+
+def stated(text: str, lost: tuple[float, float]) -> set[tuple[float, float]]:
+    """Return the windows in a text, which must have one, and check that each contains the lost writes."""
+    windows = {
+        (
+            datetime.fromisoformat(f"{day} {start}Z").timestamp(),
+            datetime.fromisoformat(f"{end_day.strip() or day} {end}Z").timestamp(),
+        )
+        for day, start, end_day, end in WINDOW.findall(" ".join(text.split()))
+    }
+    assert windows, text
+    assert all(start <= lost[0] and lost[1] <= end for start, end in windows), (lost, text)
+    assert not re.search(r"Data loss:\s+none", text)
+    return windows
+
+
+def test_a_resumed_run_and_its_report_state_the_first_window(fleet: Fleet, tmp_path: Path) -> None:
+    lab, tool = fleet(3, "3.5.16")
+    lost = lose_writes(lab)
+    first = stated(tool.run("diagnose").out, lost)
+    killed(lab, Point("AdoptSeed", "etcd1", "adopt"), "recover")
+    resumed = tool.run("recover", "--yes", lab.name)
+    assert resumed.code == 0, resumed.err
+    assert tool.run("report", "--last", "--markdown", str(tmp_path / "report.md")).code == 0
+    for text in (resumed.err, resumed.out, (tmp_path / "report.md").read_text()):
+        assert stated(text, lost) == first
+    assert lab.client().count("/lost/") == 0
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(1200)
+def test_the_runbook_runs_as_printed_states_one_window_and_closes_its_run(fleet: Fleet, tmp_path: Path) -> None:
+    lab, tool = fleet(3, "3.5.30")
+    lost = lose_writes(lab)
+    [block] = re.findall(r"```sh\n(.*?)```", (ROOT / "docs" / "runbook.md").read_text(), re.DOTALL)
+    confirming = "".join(f'{name}() {{ command {name} "$@" --yes {lab.name}; }}\n' for name in ("fab", "fleetrecover"))
+    done = subprocess.run(
+        ["bash", "-ec", confirming + block],
+        env=tool.environment | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"},
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        cwd=tmp_path,
+        check=False,
+    )
+    assert done.returncode == 0, done.stdout
+    prompts = done.stdout.split("Data loss:")[1:]
+    assert len(prompts) == 13
+    assert len({window for prompt in prompts for window in stated("Data loss:" + prompt, lost)}) == 1
+    after = tool.run("diagnose", "--json")
+    assert (after.code, after.document["run"]) == (0, None)

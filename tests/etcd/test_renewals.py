@@ -1,0 +1,34 @@
+"""The time of a WAL's last committed Kubernetes Leases."""
+
+from __future__ import annotations
+
+from fleetrecover.etcd.wal import read_log
+from tests.etcd.writers import WalWriter, bytes_field, cluster, lease, varint_field
+
+KEY = b"/registry/leases/kube-system/kube-scheduler"
+
+
+def renewing(*times: int) -> WalWriter:
+    """Return a WAL in which the entries from index 4 on renew a Lease, in a transaction as the API server does."""
+    writer = cluster()
+    compare = bytes_field(1, varint_field(2, 2) + bytes_field(3, KEY) + varint_field(6, 7))
+    for index, seconds in enumerate(times, 4):
+        put = bytes_field(2, bytes_field(1, KEY) + bytes_field(2, lease(seconds)))
+        writer.entry(2, index, bytes_field(6, compare + bytes_field(2, put)))
+    return writer
+
+
+def test_one_clock_that_is_ahead_does_not_move_the_time() -> None:
+    assert read_log(renewing(100, 102, 104, 106, 9000).state(2, 1, 8).done()).renewed == 102
+
+
+def test_renewals_that_were_never_committed_do_not_count() -> None:
+    assert read_log(renewing(100, 102, 104, 106, 108, 110).state(2, 1, 4).done()).renewed == 100
+
+
+def test_renewals_that_a_new_leader_overwrote_do_not_count() -> None:
+    assert read_log(renewing(100, 102, 104, 106, 108).entries(3, 5, 9).state(3, 2, 9).done()).renewed == 100
+
+
+def test_a_log_without_leases_has_no_time() -> None:
+    assert read_log(cluster().entries(2, 4, 6).state(2, 1, 6).done()).renewed is None
