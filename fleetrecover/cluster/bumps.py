@@ -6,21 +6,32 @@ A bump skips a range of revisions, so the difference of two revisions on either 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from datetime import UTC, datetime
 
+from fleetrecover.commands.schedule import BUMP_STEP
 from fleetrecover.facts import NodeFacts, Proof, Survey
+from fleetrecover.util.run_names import started_at
 
 BUMP = 1_000_000_000
-"""The unit of a bump. etcd's documentation suggests this value: it covers a week of 1,500 writes a second."""
+"""The unit of a bump that no clock decides. etcd's documentation suggests it: it covers a week of 1,500 writes a second."""
+_EPOCH = datetime(2025, 1, 1, tzinfo=UTC)
+"""At BUMP_STEP a second from here, revisions stay below 2^53 until 2053, so jq and Prometheus still read them exactly."""
 
 
-def bump_for(survey: Survey, revision: int) -> int:
-    """Return the bump that takes data at `revision` far beyond every revision that a client is known to have seen.
+def bump_for(survey: Survey, revision: int, run: str = "") -> int:
+    """Return the bump that takes data at `revision` (0 if unknown) far beyond every revision that a client has seen.
 
-    It is BUMP unless the data is from before an earlier bump. As a multiple of BUMP, it stays the same between two surveys of
-    a cluster that takes writes.
+    The new revision is BUMP_STEP for each second between _EPOCH and the run's start. No cluster writes that fast, so a
+    later bump lands above an earlier one even if no disk remembers it. The run's id gives the time, so the amount is the
+    same after the prompt, in a saved plan and in a resumed run. If that clock is behind what the nodes show, or there is
+    no `run`, the bump is a multiple of BUMP that passes what they show.
     """
-    behind = max([revision, *_handed_out(survey)]) - revision
-    return BUMP * (1 + (behind + BUMP // 2) // BUMP)
+    seen, started = max([revision, *_handed_out(survey)]), started_at(run)
+    if started is not None:
+        by_clock = BUMP_STEP * (int((started - _EPOCH).total_seconds()) - (revision or seen) // BUMP_STEP)
+        if (revision or seen) + by_clock > seen + BUMP_STEP // 2:
+            return by_clock
+    return BUMP * (1 + (seen - revision + BUMP // 2) // BUMP)
 
 
 def _handed_out(survey: Survey) -> Iterator[int]:
@@ -57,10 +68,10 @@ def skipped(nodes: Sequence[NodeFacts], cluster: int | None, low: int, high: int
 def without_bumps(difference: int) -> int:
     """Return a difference of revisions without the bumps in it, judged by its size alone, since `clean` removes their records.
 
-    It is a guess, so use it only for display, or to keep data that would otherwise be deleted.
+    It is a guess, and right only up to BUMP_STEP / 2 writes. Use it for display, or to keep data that would otherwise be
+    deleted.
 
-    >>> without_bumps(1_000_000_148), without_bumps(148), without_bumps(1_999_999_990), without_bumps(1_400_000_000)
-    (148, 148, -10, 1400000000)
+    >>> without_bumps(1_000_000_148), without_bumps(148), without_bumps(627_310_249_999_990), without_bumps(20_000_000)
+    (148, 148, -10, 20000000)
     """
-    rest = difference - BUMP * round(max(0, difference) / BUMP)
-    return rest if abs(rest) < BUMP // 10 else difference
+    return difference if difference < BUMP // 2 else (difference + BUMP_STEP // 2) % BUMP_STEP - BUMP_STEP // 2

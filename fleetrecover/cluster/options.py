@@ -42,3 +42,4 @@ class RecoverOptions:
     base: str | None = None  # a snapshot file on the bastion, to pair with a damaged member's WAL
     accept_damage: bool = False  # use a pair even though data is known to be missing from it
     always_learners: bool = False  # as in plans that earlier releases saved; see `planning.join.joins_as_learner`
+    saved_bump: int = 0  # the bump of the saved plan that is run

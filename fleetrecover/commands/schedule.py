@@ -22,6 +22,8 @@ UNIT = "fleetrecover-snapshot"
 _BORN = '$(sed -e "s/.*) //" "/proc/${other%%-*}/stat" 2>/dev/null | cut -d" " -f20)'
 _LOOP_LIVES = f'[ -n "$other" ] && [ "{_BORN}" = "${{other##*-}}" ]'
 SYSTEMD, CRON, LOOP = "systemd", "cron", "loop"
+BUMP_STEP = 10_000_000
+"""Every revision bump is a multiple of this, so the remainder of a difference of revisions counts writes."""
 
 
 @dataclass(frozen=True)
@@ -79,7 +81,7 @@ _SCRIPT = (
 # Written by fleetrecover; changes are lost. Takes a snapshot of this node's etcd and keeps the newest ones.
 # What it never does: remove a snapshot unless a new one has just been written and checked and the cluster has quorum;
 # remove a snapshot that it did not write itself; remove the one that it has just written, whatever the clock did; remove
-# any while the cluster has fewer revisions than were saved before: it was wiped, and these are what is left of it.
+# any while the cluster has fewer revisions than were saved before: it was wiped or restored, and these are what is left.
 umask 077
 cli=@CLI@; container=@CONTAINER@; every=@EVERY@; keep=@KEEP@; for=@FOR@
 dir=@DIR@; home=@HOME@; inside=@INSIDE@; onhost=@ONHOST@; prefix=@PREFIX@
@@ -91,14 +93,25 @@ born() { sed -e 's/.*) //' "/proc/$1/stat" 2>/dev/null | cut -d' ' -f20; }
 value() { sed -n "s/^$1=//p" "$state" 2>/dev/null | head -n 1; }
 ctl() { @CTL@ "$@"; }
 
+allow_for_bump() { # a bump is no write: it moves `most` along, and its undo moves `most` back
+  step=@STEP@
+  if [ "$((revision - most))" -gt "$((50 * step))" ]; then
+    unbumped=$most; most=$((most + (revision - most + step / 2) / step * step))
+  elif [ "$((most - revision))" -gt "$((50 * step))" ]; then
+    if [ -n "$unbumped" ] && [ "$revision" -ge "$unbumped" ]; then most=$unbumped; fi
+    unbumped=
+  fi
+}
 note() { # outcome, message: what `fleetrecover snapshot status` shows
-  good=$(value good); name=$(value name); count=$(value failures); failures=$((${count:-0} + 1)); most=$(value most)
+  good=$(value good); name=$(value name); count=$(value failures); failures=$((${count:-0} + 1))
+  most=$(value most); unbumped=$(value unbumped)
   if [ "$1" = saved ]; then
     good=$now; name=$file; failures=0
+    if [ -n "$revision" ] && [ -n "$most" ]; then allow_for_bump; fi
     if [ "${revision:-0}" -gt "${most:-0}" ]; then most=$revision; fi
   fi
-  printf 'last=%s\noutcome=%s\nmessage=%s\ngood=%s\nname=%s\nfailures=%s\nrevision=%s\nmost=%s\n' \
-    "$now" "$1" "$2" "$good" "$name" "$failures" "$revision" "$most" > "$state.new" && mv "$state.new" "$state"
+  printf 'last=%s\noutcome=%s\nmessage=%s\ngood=%s\nname=%s\nfailures=%s\nrevision=%s\nmost=%s\nunbumped=%s\n' "$now" \
+    "$1" "$2" "$good" "$name" "$failures" "$revision" "$most" "$unbumped" > "$state.new" && mv "$state.new" "$state"
 }
 fail() { note failed "$1"; echo "fleetrecover snapshot: $1; nothing was removed" >&2; exit 1; }
 
@@ -223,6 +236,7 @@ def schedule_script(
     values = {
         "@CLI@": quote(cli),
         "@CONTAINER@": quote(container),
+        "@STEP@": str(BUMP_STEP),
         "@EVERY@": str(wanted.every),
         "@KEEP@": str(wanted.keep),
         "@FOR@": str(wanted.keep_for),
@@ -269,7 +283,7 @@ def install_schedule(
         f"rm -f {quote(paths.login)}",
         *([f"""(umask 077; printf '%s' "${LOGIN}" > {quote(paths.login)})"""] if login else []),
         # whoever gives it again has seen what there is
-        f"if [ -f {quote(paths.state)} ]; then sed -i /^most=/d {quote(paths.state)}; fi",
+        f"[ ! -f {quote(paths.state)} ] || sed -i '/^most=/d;/^unbumped=/d' {quote(paths.state)}",
         *_remove_means(paths),
     ]
     if means == SYSTEMD:
@@ -317,7 +331,8 @@ def remove_schedule(paths: SchedulePaths) -> Action:
 class ScheduleStatus:
     """A node's schedule. Times are in seconds since the epoch, and `means` is "" if no scheduler runs it.
 
-    `revision` is etcd's revision at the last attempt, and `most` the highest ever saved. Both are 0 if unknown.
+    `revision` is etcd's revision at the last attempt, and `most` the highest ever saved, moved along by bumps. Both
+    are 0 if unknown.
     """
 
     installed: bool

@@ -66,7 +66,7 @@ def recover(means: RecoverEnvironment, wish: RecoverOptions, *, agreed: SavedPla
     """
     if agreed is not None:  # anything else would not be the plan that was agreed to
         keep = wish.keep_revision or agreed.keep_revision
-        wish = replace(wish, keep_revision=keep, always_learners=agreed.always_learners)
+        wish = replace(wish, keep_revision=keep, always_learners=agreed.always_learners, saved_bump=agreed.bump)
     return carry_out(_Recover(means, wish, agreed), means)
 
 

@@ -10,7 +10,6 @@ A Flow supplies the survey, the comparison of two surveys and the work. recover,
 
 from __future__ import annotations
 
-import re
 import secrets
 import time
 from abc import ABC, abstractmethod
@@ -32,6 +31,7 @@ from fleetrecover.model import Fleet, Transport
 from fleetrecover.records.documents import losses_field
 from fleetrecover.records.journal import Journal
 from fleetrecover.survey.reader import ReadCache
+from fleetrecover.util.run_names import started_at
 
 P = TypeVar("P")
 R = TypeVar("R")
@@ -215,10 +215,7 @@ def new_run(survey: Survey | None = None) -> str:
     """
     known = (keep.run for node in survey.nodes for keep in node.keeps) if survey is not None else ()
     moment = datetime.now(UTC)
-    for begun in filter(None, map(_BEGUN.match, known)):
-        with suppress(ValueError, OverflowError):  # an invalid or maximal date is not a real run id
-            moment = max(moment, datetime.strptime(begun[1], _ID).replace(tzinfo=UTC) + timedelta(seconds=1))
-    return f"r{moment:{_ID}}-{secrets.token_hex(2)}"
-
-
-_ID, _BEGUN = "%Y%m%dT%H%M%SZ", re.compile(r"r(\d{8}T\d{6}Z)-")
+    for begun in filter(None, map(started_at, known)):
+        with suppress(OverflowError):  # the maximal date is not a real run id
+            moment = max(moment, begun + timedelta(seconds=1))
+    return f"r{moment:%Y%m%dT%H%M%SZ}-{secrets.token_hex(2)}"

@@ -128,6 +128,7 @@ def new_note(
         "revision": chosen.revision,
         "token": job.token,
         "bump": bump,
+        "available": bool(ctx.survey.healthy),
         **({"patched": True} if _needs_patch(job, targets) else {}),
         "cluster": [[name, list(urls)] for name, urls in cluster],
         "hosts": [node.name for node in targets],
@@ -152,7 +153,7 @@ def revision_bump(ctx: PlanContext, job: RestoreJob) -> int:
     """Return how far the revision is raised. A resumed restore keeps what it has recorded."""
     if job.note is not None:
         return int(job.note.get("bump") or 0)
-    return bump_for(ctx.survey, job.inputs.chosen.revision)
+    return bump_for(ctx.survey, job.inputs.chosen.revision, ctx.run)
 
 
 def _needs_patch(job: RestoreJob, targets: Sequence[NodeFacts]) -> bool:

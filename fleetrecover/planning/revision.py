@@ -35,7 +35,10 @@ def decide_revision(ctx: PlanContext, choice: Choice | None) -> RevisionChange |
     if final:
         return RevisionChange(RevisionAction.RESTART)
     db = ctx.survivor_node.db
-    return RevisionChange(RevisionAction.RAISE, recorded or bump_for(ctx.survey, db.revision if db is not None else 0))
+    revision = db.revision if db is not None else 0
+    # A plan that an earlier release saved has a bump without the clock. It keeps that, unless a later run has used it.
+    run = "" if ctx.options.saved_bump == bump_for(ctx.survey, revision) else ctx.run
+    return RevisionChange(RevisionAction.RAISE, recorded or bump_for(ctx.survey, revision, run))
 
 
 def restart_clients(ctx: PlanContext, node: NodeFacts) -> list[Step]:

@@ -87,6 +87,7 @@ class UndoPlan:
     instead: str = ""
     lost_objects: Losses | None = None  # set for the prompt only
     lowers_revision: bool = False  # the run had raised it
+    was_available: bool | None = None  # whether a restore replaced a cluster that had quorum; None if not recorded
 
     @property
     def blind(self) -> bool:
@@ -112,12 +113,12 @@ class UndoPlan:
         if self.lowers_revision and self.stages:
             details.append(
                 _(
-                    "the revision goes back down. Restart every client that watches, including static pods. The "
-                    "containers listed under [kubernetes] restart are restarted for you"
+                    "the revision goes back down, and watchers then miss writes without any error. Restart the kubelets "
+                    "and every other client that watches. Those listed under [kubernetes] restart are restarted for you"
                 )
             )
-        works = self.finished and self.serving
-        if works and self.kind == RESTORE:
+        works = self.finished and self.serving and not self.was_available
+        if works and self.kind == RESTORE and self.was_available is None:
             details.append(
                 _(
                     "the cluster is available now. The undo returns it to its state before the restore, which may "
@@ -226,6 +227,7 @@ def make_undo(survey: Survey, run: str, states: Mapping[str, RestoreState] | Non
     starting = StartOrder() if names else who_starts(survey, run, todo)
     stages = _stages(survey, run, kind, todo, starting)
     change = restored_change(survey, kept, states or {}) if kind == RESTORE else undo_change(survey, run, kind, todo)
+    installed = [state.note for state in (states or {}).values() if state.adopted and state.note]
     return UndoPlan(
         run=run,
         cluster=survey.fleet.cluster,
@@ -241,7 +243,8 @@ def make_undo(survey: Survey, run: str, states: Mapping[str, RestoreState] | Non
         agreed=any(run_dir.undoing or run_dir.undone for run_dir in kept.values()),
         held_back={(node.name, name): why for node in todo for name, why in _held_back(node, run, starting).items()},
         serves_on=names,
-        lowers_revision=_was_bumped(survey, run),
+        lowers_revision=_was_bumped(survey, run) or any(note.get("bump") for note in installed),
+        was_available=next((note.get("available") for note in installed), None),
         serving=bool(survey.healthy),
         silent=tuple(node.name for node in survey.nodes if not ssh_responds(node) and any(n.log for n in survey.nodes)),
         lost_objects=None,
@@ -265,8 +268,8 @@ def _revisions(count: int) -> str:
 
 
 def _gone(survey: Survey, node: NodeFacts, run_dir: RunDir) -> list[str]:
-    """Return the containers that no longer exist, except those that a unit recreates."""
-    there = {container.id for container in node.containers}
+    """Return the containers that no longer exist, except those that were replaced or that a unit recreates."""
+    there = {container.id for container in node.containers} | _replacements(node, run_dir).keys()
     made = {about for unit, about in units_of(survey, node).values() if unit.to_run and remakes(unit, about)}
     return [name for cid, name in run_dir.names.items() if cid not in there and name not in made]
 

@@ -32,6 +32,7 @@ class SavedPlan:
     first_format: bool = False
     keep_revision: bool = False  # made with --keep-revision, or by a version that never raised the revision
     always_learners: bool = False  # made by a version that added every member as a learner
+    bump: int = 0  # by how much it raises the revision
 
 
 FIRST_FORMAT = frozenset(
@@ -64,8 +65,8 @@ def read_plan(path: Path) -> SavedPlan:
         raise InputError(_("{path}: not a saved plan: it has no run or no fingerprint", path=path), hint=again)
     if values.keys() == FIRST_FORMAT:
         # reset was the only method for a lost quorum
-        first = "reset" if values["remedy"] == "reset" else ""
-        return SavedPlan(run, found, first, first_format=True, keep_revision=True, always_learners=True)
+        only = "reset" if values["remedy"] == "reset" else ""
+        return SavedPlan(run, found, only, first_format=True, keep_revision=True, always_learners=True)
     if values.get("digest") != digest(values):
         raise Refused(
             _(
@@ -79,6 +80,14 @@ def read_plan(path: Path) -> SavedPlan:
     earlier = "revision" not in values
     keep = earlier or values["revision"] == {"action": "kept", "bump": 0}
     method = method if isinstance(method, str) else ""
+    bump = change.get("bump") if isinstance(change := values.get("revision"), dict) else 0
+    first = values.get("writable_first") is True
     return SavedPlan(
-        run, found, method, values.get("writable_first") is True, keep_revision=keep, always_learners=earlier
+        run,
+        found,
+        method,
+        first,
+        keep_revision=keep,
+        always_learners=earlier,
+        bump=bump if isinstance(bump, int) else 0,
     )

@@ -13,6 +13,7 @@ from fleetrecover.facts import RESEED, Survey
 from fleetrecover.language import _, counted, formatted, joined, term
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.restore_inputs import ChosenSnapshot, RestorePlan
+from fleetrecover.planning.undo import UndoPlan
 from fleetrecover.report.data_loss import data_loss
 from fleetrecover.report.losses import prompt_rows
 from fleetrecover.report.overview import COLOURS, print_labelled
@@ -58,7 +59,7 @@ def consequences(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> list[tuple
         (_("Data loss"), data_loss(survey, diagnosis)),
         *((label, [text]) for label, text in prompt_rows(plan.lost_objects)),
         *([("Revision", [revision_summary(plan.revision)])] if plan.revision is not None else []),
-        (_("Downtime"), [_downtime(survey, plan)]),
+        (_("Downtime"), [downtime(survey, plan)]),
         *_salvage(survey, plan),
         (_("Changes"), [_changes(plan)]),
         *(
@@ -112,7 +113,8 @@ def _rollback(plan: Plan) -> str:
     return _("`fleetrecover undo {run}` (discards writes made after the recovery)", run=short_id(plan.run))
 
 
-def _downtime(survey: Survey, plan: Plan | RestorePlan) -> str:
+def downtime(survey: Survey, plan: Plan | RestorePlan | UndoPlan) -> str:
+    """Describe what a plan stops."""
     steps = [step for part in plan.stages for step in part.steps]
     fenced = {step.node for step in steps if isinstance(step, Fence | StopUnit)}
     serving = [node.name for node in survey.healthy if node.name in fenced]
@@ -151,7 +153,7 @@ def restore_word(survey: Survey, plan: RestorePlan) -> tuple[tuple[str, str], ..
             lost + (_(" (at least {revisions})", revisions=counted(behind, "revision")) if behind > 0 else ""),
         ),
         *prompt_rows(plan.lost_objects),
-        (_("Downtime"), _downtime(survey, plan)),
+        (_("Downtime"), downtime(survey, plan)),
         (
             _("Rollback"),
             _("`fleetrecover undo {run}` (discards writes made after the restore)", run=short_id(plan.run)),

@@ -315,7 +315,8 @@ def snapshot_finding(catalogue: Catalogue, *, log_readable: bool) -> Finding | N
         command = Rerun(("snapshot", "restore", latest.names[0]))
         return RESTORE_LATEST.on(None, latest=_told(latest), snapshot=_told(row), restore=command)
     lost, best = row.loss.revisions if row.loss else None, catalogue.best
-    if lost is not None and lost < 0 and best is not None:
+    # Across a bump, `lost` is a guess, and the data that the snapshot has was given up on purpose.
+    if lost is not None and best is not None and lost < 0 < (row.first.revision or 0) - (best.revision or 0):
         return SNAPSHOT_AHEAD.on(
             None, lead=-lost, host=best.node, revision=best.revision, snapshot=_told(row), restore=restore
         )

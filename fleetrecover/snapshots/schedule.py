@@ -176,11 +176,9 @@ def problem_of(status: ScheduleStatus) -> str:
         )
     if 0 < status.revision < status.most:
         return _(
-            "pruning is paused: etcd is at revision {revision:,}, but {most:,} was saved before, so it was wiped or "
-            "rolled back. Check with `fleetrecover diagnose`. If this is expected, run `fleetrecover snapshot "
-            "schedule` again",
-            revision=status.revision,
-            most=status.most,
+            "pruning is paused: etcd is {behind:,} revisions behind a saved snapshot, so it was wiped, restored or rolled "
+            "back. Check with `fleetrecover diagnose`. If this is expected, run `fleetrecover snapshot schedule` again",
+            behind=status.most - status.revision,
         )
     if status.good is not None and status.clock - status.good > LATE * max(status.every, 60):
         return _("the last good snapshot is {clock:,.0f} min old", clock=(status.clock - status.good) / 60)

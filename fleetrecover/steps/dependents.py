@@ -11,7 +11,7 @@ from fleetrecover.runtime import Runtime
 from fleetrecover.steps.base import ActionStep, Explained, Step, said
 
 ROLLING = "etcd-rolling-snapshots"
-"""RKE's snapshot container. Without quorum it takes no snapshots but keeps deleting old ones."""
+"""RKE's snapshot container. Before rke-tools v0.1.80, it keeps deleting old snapshots while it can take no new ones."""
 
 
 @dataclass(frozen=True)

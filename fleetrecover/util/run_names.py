@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import difflib
 from collections.abc import Collection
+from datetime import UTC, datetime
 
 from fleetrecover.errors import InputError
 from fleetrecover.language import _
@@ -17,6 +18,18 @@ def short_id(run: str) -> str:
     """
     end = run.rpartition("-")[2]
     return end if len(end) >= MIN_SUFFIX else run
+
+
+def started_at(run: str) -> datetime | None:
+    """Return the time in a run's id; None if it has none.
+
+    >>> started_at("r20260102T120000Z-ab12").isoformat(), started_at("r1")
+    ('2026-01-02T12:00:00+00:00', None)
+    """
+    try:
+        return datetime.strptime(run.partition("-")[0], "r%Y%m%dT%H%M%SZ").replace(tzinfo=UTC)
+    except ValueError:
+        return None
 
 
 LAST = "--last"

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.bumps import BUMP, bump_for, rewound, skipped
+from fleetrecover.cluster.bumps import BUMP, bump_for, rewound, skipped, without_bumps
 from fleetrecover.cluster.histories import History, best_history
 from fleetrecover.facts import Proof, Restored, RunDir, RunManifest, Survey
 from tests.fakes.logs import log
@@ -51,3 +51,18 @@ def test_a_member_that_returns_with_the_lost_writes_is_ahead_of_the_bumped_clust
     bumped = History((node(1, wal, db=database(BUMP + 300), keeps=(run_dir,)),))
     more, less = (History((node(2, log(2, [(4, 30)]), db=database(revision)),)) for revision in (604, 280))
     assert (best_history([bumped, more]), best_history([bumped, less])) == (more, bumped)
+
+
+def test_a_later_bump_lands_higher_although_no_disk_remembers_the_first() -> None:
+    first = 604 + bump_for(survey(node(1, db=database(604))), 604, "r20270301T100000Z-aaaa")
+    second = 269 + bump_for(survey(node(1)), 269, "r20270301T100002Z-bbbb")
+    assert first + 1_000_000 < second < 2**53
+    assert without_bumps(first - 269) == 604 - 269
+
+
+@pytest.mark.parametrize("revision", [269, 0], ids=["known", "unreadable"])
+def test_a_bump_stays_on_the_clock_unless_that_is_behind(revision: int) -> None:
+    first = 604 + bump_for(survey(node(1)), 604, "r20270301T100000Z-aaaa")
+    seen, data = survey(node(1, db=database(first))), revision or first
+    assert 0 < data + bump_for(seen, revision, "r20270301T100100Z-bbbb") - first < BUMP
+    assert data + bump_for(seen, revision, "r20260101T000000Z-bbbb") > first + BUMP // 2

@@ -272,6 +272,25 @@ def test_it_removes_nothing_when_the_cluster_was_emptied(shell: list[str], tmp_p
 
 
 @pytest.mark.long
+@pytest.mark.parametrize(
+    ("revisions", "paused"),
+    [
+        ((500, 6 * 10**14 + 400), True),  # an older snapshot was restored
+        ((500, 6 * 10**14 + 400, 6 * 10**14 + 500), False),
+        ((500, 6 * 10**14 + 520), False),  # a recovery lost nothing that was saved
+        ((500, 6 * 10**14 + 400, 510), False),  # the restore was undone
+        ((500, 6 * 10**14 + 520, 3, 510), True),  # wiped after a bump
+    ],
+)
+def test_a_bump_counts_as_no_write(tmp_path: Path, revisions: tuple[int, ...], paused: bool) -> None:
+    node = Node(tmp_path, ["sh"], keep=1)
+    for revision in revisions:
+        (tmp_path / "revision").write_text(str(revision))
+        assert node.run() == 0
+    assert (len(node.names) > 1) is paused
+
+
+@pytest.mark.long
 def test_it_goes_on_where_etcd_does_not_tell_its_revision(shell: list[str], tmp_path: Path) -> None:
     """Who has users and roles asks who we are: a snapshot can be taken all the same, and such a cluster was not emptied."""
     node = Node(tmp_path, shell, keep=2)

@@ -5,12 +5,18 @@ from __future__ import annotations
 import json
 import time
 from collections.abc import Callable
+from datetime import datetime
 from typing import Any
 
 from fleetrecover.lab import Lab
 from tests.e2e.tool import Tool
 
 DIRECTORY = "/opt/rke/etcd-snapshots"
+
+
+def by_clock(run: str) -> int:
+    """The bump that takes a young cluster's revision to ten million for each second between 2025 and the run's start."""
+    return 10_000_000 * int((datetime.strptime(run[1:16], "%Y%m%dT%H%M%S") - datetime(2025, 1, 1)).total_seconds())
 
 
 def content(lab: Lab, host: str, revision: int = 0) -> dict[str, str]:

@@ -7,12 +7,11 @@ import json
 import pytest
 
 from benchmarks.faulty import Point
-from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.lab import Lab
 from tests.e2e.conftest import Fleet
 from tests.e2e.faults import killed
 from tests.e2e.outages import assert_whole
-from tests.e2e.snapshots import content, restored, saved
+from tests.e2e.snapshots import by_clock, content, restored, saved
 from tests.e2e.tool import tree_hash
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
@@ -58,8 +57,9 @@ def test_the_revision_rises_past_what_the_lost_members_handed_out(fleet: Fleet, 
     kept, own = lag_and_lose(lab)
     tree = tree_hash(lab, "etcd1", MEMBER)
     done = tool.recover(lab.name, "--method", method).document
-    assert done["revision"] == {"action": "raised", "bump": BUMP}
-    assert (done["revision_before"], done["revision_after"]) == (own, own + BUMP)
+    bump = by_clock(done["run"])
+    assert done["revision"] == {"action": "raised", "bump": bump}
+    assert (done["revision_before"], done["revision_after"]) == (own, own + bump)
     assert_watchers_list_again(lab, own + LATE)
     run = f"/var/lib/etcd.fleetrecover/{done['run']}"
     assert tree_hash(lab, "etcd1", f"{run}/original/member") == tree
@@ -68,7 +68,7 @@ def test_the_revision_rises_past_what_the_lost_members_handed_out(fleet: Fleet, 
     # A member that joins later must get the bump, too, although the log is short enough to be sent whole.
     lab.shell("etcd3", f"docker kill etcd; rm -rf {MEMBER}")
     assert tool.recover(lab.name).document["revision"] is None
-    assert revision(lab, "etcd3") == own + BUMP
+    assert revision(lab, "etcd3") == own + bump
     assert_whole(lab, tool, kept)
 
 
@@ -102,7 +102,7 @@ def test_a_run_that_is_killed_at_each_step_bumps_once(fleet: Fleet, method: str,
     for point in points:
         killed(lab, point, "recover", "--method", method)
     done = tool.recover(lab.name, "--method", method).document
-    assert (done["revision"]["bump"], done["revision_after"]) == (BUMP, own + BUMP)
+    assert (done["revision"]["bump"], done["revision_after"]) == (by_clock(done["run"]), own + by_clock(done["run"]))
     assert_whole(lab, tool, kept)
 
 
@@ -114,7 +114,7 @@ def test_a_resumed_run_keeps_the_bumped_copy_and_the_staged_data(fleet: Fleet) -
     done = tool.recover(lab.name).document
     staged = [step["detail"] for step in done["steps"] if step["step"] == "SeedData" and step["node"] == "etcd1"]
     assert staged[0].endswith("already staged")  # a second bump would have given other bytes
-    assert done["revision_after"] == own + BUMP
+    assert done["revision_after"] == own + by_clock(done["run"])
     assert_whole(lab, tool, kept)
 
 
@@ -128,14 +128,15 @@ def test_a_sole_member_is_bumped_once_and_further_after_an_undo(fleet: Fleet) ->
     words = ("--method", "reseed", "--dead", "etcd2", "--dead", "etcd3")
     killed(lab, Point("BumpBooted", "etcd1", "bump-database"), "recover", *words)
     done = tool.recover(lab.name, *words).document
-    assert done["revision_after"] == own + BUMP
+    assert done["revision_after"] == own + by_clock(done["run"])
     lab.client().put("/after", "x", "etcd1")
     lab.power_on("etcd2", "etcd3")
     undone = tool.run("undo", done["run"], "--yes", lab.name)
     said = " ".join((undone.out + undone.err).split())
     assert "1 revision was written since the recovery" in said
     assert "the revision goes back down" in said
-    assert tool.recover(lab.name).document["revision_after"] == own + 2 * BUMP
+    again = tool.recover(lab.name).document
+    assert again["revision_after"] == own + by_clock(again["run"]) > done["revision_after"] + 1
     assert_whole(lab, tool, kept)
 
 
@@ -151,7 +152,11 @@ def test_every_restore_raises_the_revision_past_the_one_before(fleet: Fleet, ver
     seen = lab.client().put("/later", "x")
     words = ("snapshot", "restore", "bumped", "--replace-living")
     killed(lab, Point("RestoreAndBump", "etcd2", "bump-database"), *words)
-    assert restored(tool, lab, *words[2:])["revision_after"] == own + 2 * BUMP
+    done = restored(tool, lab, *words[2:])
+    assert done["revision_after"] == own + by_clock(done["run"]) > seen
     assert [content(lab, host.name) for host in lab.hosts] == [keys] * 3
     assert_watchers_list_again(lab, seen)
-    assert restored(tool, lab, *words[2:])["revision_after"] == own + 3 * BUMP
+    for host in lab.hosts:  # no disk remembers the earlier bumps
+        lab.shell(host.name, "docker kill etcd; rm -rf /var/lib/etcd/member /var/lib/etcd.fleetrecover")
+    assert restored(tool, lab, *words[2:])["revision_after"] > done["revision_after"]
+    assert_watchers_list_again(lab, done["revision_after"])

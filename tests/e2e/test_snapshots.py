@@ -11,11 +11,10 @@ from pathlib import Path
 import pytest
 
 from benchmarks.faulty import Point
-from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.lab.rke import version_tuple
 from tests.e2e.conftest import Fleet
 from tests.e2e.faults import killed
-from tests.e2e.snapshots import DIRECTORY, content, destroy, hash_at, restored, saved
+from tests.e2e.snapshots import DIRECTORY, by_clock, content, destroy, hash_at, restored, saved
 from tests.e2e.tool import original_containers, state_of
 from tests.schemas import check
 from tests.worlds.lab import damage
@@ -62,8 +61,8 @@ def test_everything_lost(fleet: Fleet, version: str, tmp_path: Path) -> None:
     new_cluster = json.loads(lab.etcdctl("etcd1", "endpoint", "status", "-w", "json").stdout)[0]
     ids = [status["Status"]["header"]["cluster_id"] for status in (old_cluster, new_cluster)]
     assert ids[0] != ids[1], "a fresh token gives a fresh cluster"
-    assert done["revision_raised_by"] == BUMP
-    assert done["revision_after"] == taken["revision"] + BUMP
+    assert done["revision_raised_by"] == by_clock(done["run"])
+    assert done["revision_after"] == taken["revision"] + by_clock(done["run"])
     old = lab.etcdctl("etcd1", "get", "/load/", "--prefix", f"--rev={taken['revision']}")
     assert "compacted" in old.stderr
     assert original_containers(lab) == before

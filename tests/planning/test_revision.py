@@ -21,7 +21,9 @@ from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import RUN, all_steps, finish, planned
 from tests.fakes.undo import UndoFleet
 
-RAISED = RevisionChange(RevisionAction.RAISE, BUMP)
+AMOUNT = 315_360_000_000_000
+"""The bump of a run that starts on 2026-01-01."""
+RAISED = RevisionChange(RevisionAction.RAISE, AMOUNT)
 CLIENTS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
 METHODS = pytest.mark.parametrize("method", [RESEED, RESET])
 
@@ -52,8 +54,8 @@ def run_until(fleet: FakeFleet, options: RecoverOptions, *last: type[s.Step]) ->
 def test_a_best_available_recovery_bumps_once_and_says_so(method: str, dead: tuple[str, ...]) -> None:
     fleet = lost(2 - len(dead), len(dead))
     diagnosis, plan = planned(fleet, RecoverOptions(frozenset(dead), method=method))
-    assert (plan.revision, bumps(plan)) == (RAISED, [BUMP])
-    assert "raised by 1,000,000,000" in dict(consequences(fleet.survey(), diagnosis, plan))["Revision"][0]
+    assert (plan.revision, bumps(plan)) == (RAISED, [AMOUNT])
+    assert f"raised by {AMOUNT:,}" in dict(consequences(fleet.survey(), diagnosis, plan))["Revision"][0]
 
 
 @METHODS
@@ -84,7 +86,7 @@ def test_a_resumed_run_ends_with_one_bump(method: str, last: type[s.Step]) -> No
     run_until(fleet, options, last)
     assert planned(fleet, options)[1].revision == RAISED
     finish(fleet, options)
-    assert fleet.node("n1").keeps[RUN].proof.bump == BUMP
+    assert fleet.node("n1").keeps[RUN].proof.bump == AMOUNT
 
 
 @METHODS
@@ -121,7 +123,7 @@ def test_a_reseed_needs_space_for_one_more_copy_and_falls_back_to_a_reset() -> N
         make_plan(survey, diagnosis, RecoverOptions(keep_revision=keep), run=RUN, started="") for keep in (False, True)
     ]
     assert [each.method.name for each in plans] == [RESET, RESEED]
-    assert bumps(plans[0]) == [BUMP]
+    assert bumps(plans[0]) == [AMOUNT]
 
 
 @pytest.mark.parametrize(("keep", "older"), [(False, False), (True, False), (True, True)])
@@ -132,3 +134,12 @@ def test_a_saved_plan_remembers_that_it_has_no_bump(keep: bool, older: bool, tmp
         del document["revision"]
     (tmp_path / "plan.json").write_text(plan_text(document))
     assert read_plan(tmp_path / "plan.json").keep_revision is keep
+
+
+@pytest.mark.parametrize("amount", [AMOUNT, BUMP], ids=["this release", "an earlier release"])
+def test_a_saved_plan_keeps_its_amount(amount: int, tmp_path) -> None:
+    fleet = lost()
+    document = plan_document(fleet.survey(), *planned(fleet, RecoverOptions()))
+    (tmp_path / "plan.json").write_text(plan_text(document | {"revision": {"action": "raised", "bump": amount}}))
+    options = RecoverOptions(saved_bump=read_plan(tmp_path / "plan.json").bump)
+    assert bumps(planned(fleet, options)[1]) == [amount]

@@ -30,6 +30,8 @@ PLAN = UndoPlan("r1", "prod", "n1", (Stage("stop", "", ()),), finished=False, wr
         ({"finished": True}, ["will lose quorum again"]),
         ({"finished": True, "serves_on": True}, []),
         ({"finished": True, "kind": RESTORE}, ["returns it to its state before the restore"]),
+        ({"finished": True, "kind": RESTORE, "was_available": True}, []),
+        ({"finished": True, "kind": RESTORE, "was_available": False}, ["will lose quorum again"]),
         ({"away": {"n3": "no answer"}}, ["n3 is left out: no answer"]),
         ({"held_back": {("n2", "etcd"): "it is behind"}}, ["n2: etcd is not started: it is behind"]),
         ({"gone": ("n2: container etcd",)}, ["n2: container etcd no longer exists and cannot be restored"]),

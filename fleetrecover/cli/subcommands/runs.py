@@ -219,6 +219,7 @@ def _means(fleet: Any, transport: Any, yes: str | None, of: Sequence[str] = ()) 
 
 def _show_undo(survey: Any, plan: Any) -> None:
     """Print the undo plan, with the warnings last."""
+    from fleetrecover.report.confirmation import downtime
     from fleetrecover.report.console import print_lines, print_stages
     from fleetrecover.report.fit import Cut, fitting
     from fleetrecover.report.losses import print_all, prompt_rows
@@ -229,9 +230,8 @@ def _show_undo(survey: Any, plan: Any) -> None:
         print_stages(to, plan.stages, steps=not cut.steps, commands_of=survey.fleet if settings.verbose else None)
         for warning in plan.warnings:
             prose(to, _("WARNING: {warning}", warning=warning), style="bold red")
-        if plan.lost_objects is not None:
-            print_all(to, plan.lost_objects if settings.verbose else None)
-            print_lines(to, prompt_rows(plan.lost_objects))
+        print_all(to, plan.lost_objects if settings.verbose else None)
+        print_lines(to, [*prompt_rows(plan.lost_objects), (_("Downtime"), downtime(survey, plan))])
 
     fitting(settings.err, show, iter(()) if settings.verbose else iter((Cut(steps=True),)))
 
