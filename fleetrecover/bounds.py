@@ -51,6 +51,8 @@ LOSS_NAMES = 50_000
 """Names in a list of losses. Further objects are only counted."""
 LOSS_GROUPS = 10_000
 """Combinations of kind and namespace in a list of losses. Further ones are counted together."""
+DELETED_KEYS = 200_000
+"""Deleted keys that `history` lists, newest first, and that one `undelete` brings back."""
 KEY_NAME = 512
 """Bytes of a key that are shown. Kubernetes allows 253 for a name and 63 for a namespace."""
 

@@ -6,6 +6,10 @@ nanoseconds} (k8s.io/api/coordination/v1/generated.proto). The time is the renew
 
 from __future__ import annotations
 
+from array import array
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterable
+
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import protobuf
 from fleetrecover.etcd.protobuf import BYTES, VARINT
@@ -28,3 +32,31 @@ def renew_time(key: bytes, value: bytes) -> float | None:
         return None
     moment = protobuf.number(stamp, 1) + protobuf.number(stamp, 2) / 1e9
     return moment if 0 < moment < _YEAR_10000 else None
+
+
+class RevisionClock:
+    """Dates revisions by the Lease renewals among them, given as (revision, Unix seconds) in the order of revisions.
+
+    Only renewals that advance the time count, so a node with a fast clock makes `before` choose an earlier revision, never a
+    later one. Times after `latest` are ignored.
+    """
+
+    def __init__(self, renewals: Iterable[tuple[int, float]], latest: float) -> None:
+        self._revisions, self._times = array("q"), array("d")
+        for revision, moment in renewals:
+            if moment <= latest and (not self._times or moment > self._times[-1]):
+                self._revisions.append(revision)
+                self._times.append(moment)
+
+    def __bool__(self) -> bool:
+        return bool(self._times)
+
+    def time_of(self, revision: int) -> float | None:
+        """Return the time of the last renewal up to a revision, which was written then or a few seconds later."""
+        count = bisect_right(self._revisions, revision)
+        return self._times[count - 1] if count else None
+
+    def before(self, moment: float) -> int | None:
+        """Return the last revision that is known to be before a time. Those up to the next renewal may be after it."""
+        count = bisect_left(self._times, moment)
+        return self._revisions[count - 1] if count else None

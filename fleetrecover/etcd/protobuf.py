@@ -183,3 +183,13 @@ def text(data: bytes, *, source: str = "", offset: int | None = None) -> str:
         return data.decode("utf-8")
     except UnicodeDecodeError as error:
         raise FormatError(_("not UTF-8: {reason}", reason=error.reason), source=source, offset=offset) from None
+
+
+def number_field(which: int, value: int) -> bytes:
+    """Encode a numeric field."""
+    return write_varint(which << 3 | VARINT) + write_varint(value)
+
+
+def bytes_field(which: int, data: bytes) -> bytes:
+    """Encode a length-delimited field."""
+    return write_varint(which << 3 | BYTES) + write_varint(len(data)) + data

@@ -171,7 +171,7 @@ def _is_past(row: KeyVersion | None, gap: Gap) -> bool:
 
 def requests_behind(name: str, data: bytes, last: int) -> list[Request]:
     """Return what can be read of the requests after the index `last` in the damaged end of a segment, newest first."""
-    places = {index: (start, end) for kind, _, index, start, end in _entries(name, data) if kind == ENTRY_NORMAL}
+    places = {index: (start, end) for kind, _, index, start, end in entries_in(name, data) if kind == ENTRY_NORMAL}
     return [_request(index, data[slice(*places[index])]) for index in sorted(places, reverse=True) if index > last]
 
 
@@ -180,7 +180,7 @@ def requests_in(name: str, data: bytes, log: Log, upto: int) -> Iterator[Request
     view = memoryview(data)
     places = {
         index: (kind, start, end)
-        for kind, term, index, start, end in _entries(name, data)
+        for kind, term, index, start, end in entries_in(name, data)
         if index <= upto
         and log.entries.term_at(index) == term
         and log.digest_at(index) == crc32c(view[start:end], kind)
@@ -191,7 +191,7 @@ def requests_in(name: str, data: bytes, log: Log, upto: int) -> Iterator[Request
         upto -= 1
 
 
-def _entries(name: str, data: bytes) -> Iterator[tuple[int, int, int, int, int]]:
+def entries_in(name: str, data: bytes) -> Iterator[tuple[int, int, int, int, int]]:
     """Yield whatever has the form of an entry, without verifying it. `data` may begin inside a record, at a multiple of 8."""
     offset = 0
     while offset + 8 <= len(data):

@@ -147,6 +147,14 @@ def parse_name(name: str) -> tuple[int, int] | None:
     return (int(match[1], 16), int(match[2], 16)) if match else None
 
 
+def first_index(names: Iterable[str]) -> int:
+    """Return the index in the name of the oldest segment. Raises FormatError if none of the names is a segment's."""
+    parsed = [each for name in names if (each := parse_name(name))]
+    if not parsed:
+        raise FormatError(_("there is no WAL segment"), source="wal")
+    return min(parsed)[1]
+
+
 # ---------------------------------------------------------------------------------------------------------------------
 # Which files to read
 

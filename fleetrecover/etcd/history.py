@@ -1,0 +1,201 @@
+"""The history: every version of every key from some revision on, without the compactions.
+
+It begins as the bucket `key` of a database, and `replay.py` extends it with a WAL. A row of that bucket is
+mvccpb.KeyValue {1 key, 2 create revision, 3 mod revision, 4 version, 5 value, 6 lease}, and a deletion has only the key. The
+rows are kept in a file and indexed in SQLite, so memory does not grow with them.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import sqlite3
+from collections.abc import Iterator, Mapping
+from typing import IO, NamedTuple
+
+from fleetrecover.etcd import bbolt, protobuf
+from fleetrecover.etcd.bbolt import DbFacts, ReadPages
+from fleetrecover.etcd.protobuf import MASK64, bytes_field, number_field
+
+_SCHEMA = """
+    PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF; PRAGMA cache_size = -16000;
+    DROP TABLE IF EXISTS writes;
+    CREATE TABLE writes (key BLOB, revision, sub, created, version, lease, offset, size);
+    CREATE INDEX by_key ON writes (key, revision, sub);
+    CREATE INDEX by_lease ON writes (lease) WHERE lease != 0;
+    CREATE INDEX deletions ON writes (revision, sub) WHERE version = 0;
+"""
+_NEWEST = "ORDER BY revision DESC, sub DESC"
+FROM_KEY = b"\0"
+"""The end of a range that has no end."""
+
+
+class KeyWrite(NamedTuple):
+    """One version of a key, or its deletion. `sub` counts within a revision. `offset` and `size` locate its row."""
+
+    key: bytes
+    revision: int
+    sub: int
+    created: int
+    version: int
+    lease: int
+    offset: int
+    size: int
+
+    @property
+    def deleted(self) -> bool:
+        """Whether this write deleted the key."""
+        return not self.version
+
+    @property
+    def row_key(self) -> bytes:
+        """Its key in the bucket `key`."""
+        return revision_key(self.revision, self.sub) + (b"t" if self.deleted else b"")
+
+
+def revision_key(revision: int, sub: int = 0) -> bytes:
+    """Encode a revision as etcd's database does."""
+    return revision.to_bytes(8, "big") + b"_" + sub.to_bytes(8, "big")
+
+
+def prefix_end(prefix: bytes) -> bytes:
+    r"""Return the end of the range of keys with this prefix.
+
+    >>> prefix_end(b"/a/"), prefix_end(b"a\xff"), prefix_end(b"")
+    (b'/a0', b'b', b'\x00')
+    """
+    head = prefix.rstrip(b"\xff")
+    return head[:-1] + bytes([head[-1] + 1]) if head else FROM_KEY
+
+
+def signed(number: int) -> int:
+    """Read an unsigned 64-bit number as int64, which is the type of etcd's revisions and lease ids."""
+    return number - (1 << 64) if number >> 63 else number
+
+
+class History:
+    """The keys at every revision from `first` to `last`. It overwrites `index` and `rows`. Raises FormatError.
+
+    `base` has the facts of the database that it began with, and `buckets` all its buckets but `key`. `leases` maps each
+    lease id to its TTL in seconds, and to the revisions that were current when it was granted and revoked.
+    """
+
+    def __init__(self, index: sqlite3.Connection, rows: IO[bytes], read: ReadPages, source: str) -> None:
+        self._index, self._rows, self._end, self._sub = index, rows, 0, 0
+        self.base: DbFacts = bbolt.read_facts(read, source=source, attempts=1)
+        self.first = max(1, self.base.compact_revision, self.base.scheduled_compact_revision)
+        self.last = max(self.base.revision, self.first)
+        self.buckets: dict[bytes, dict[bytes, bytes]] = {}
+        self.leases: dict[int, tuple[int, int, int | None]] = {}
+        self.users_changed: int | None = None  # the revision at the first change of users, roles or authentication
+        index.executescript(_SCHEMA)
+        rows.truncate(0)
+        for name, pairs in bbolt.walk_buckets(read, source):
+            if name != b"key":
+                self.buckets[name] = dict(pairs)
+                continue
+            for position, row in pairs:
+                found = {each.number: each for each in protobuf.fields(row, source=source)}
+                created, version, lease = (signed(protobuf.number(found, which)) for which in (2, 4, 6))
+                revision, sub = (signed(int.from_bytes(position[at : at + 8], "big")) for at in (0, 9))
+                self._append(protobuf.content(found, 1), revision, sub, created, version, lease, row)
+        for row in self.buckets.get(b"lease", {}).values():
+            found = {each.number: each for each in protobuf.fields(row, source=source)}
+            self.leases[signed(protobuf.number(found, 1))] = (protobuf.number(found, 2), 0, None)
+
+    # --- writing: each transaction is any number of puts and deletions, then `commit` ---
+
+    def put(self, key: bytes, value: bytes, lease: int) -> None:
+        """Write a key in the next revision."""
+        before, revision = self.get(key), self.last + 1
+        created, version = (before.created, before.version + 1) if before else (revision, 1)
+        row = b"".join(
+            (
+                bytes_field(1, key),
+                *(number_field(2, created), number_field(3, revision), number_field(4, version)),
+                bytes_field(5, value) if value else b"",
+                number_field(6, lease & MASK64) if lease else b"",
+            )
+        )
+        self._append(key, revision, self._sub, created, version, lease, row)
+        self._sub += 1
+
+    def delete(self, key: bytes) -> None:
+        """Delete an existing key in the next revision."""
+        self._append(key, self.last + 1, self._sub, 0, 0, 0, bytes_field(1, key))
+        self._sub += 1
+
+    def commit(self) -> None:
+        """End a transaction. One that wrote nothing makes no revision."""
+        self.last, self._sub = self.last + bool(self._sub), 0
+
+    def _append(self, key: bytes, revision: int, sub: int, created: int, version: int, lease: int, row: bytes) -> None:
+        values = (key, revision, sub, created, version, lease, self._end, len(row))
+        self._index.execute("INSERT INTO writes VALUES (?, ?, ?, ?, ?, ?, ?, ?)", values)
+        if self._rows.tell() != self._end:
+            self._rows.seek(self._end)
+        self._end += self._rows.write(row)
+
+    # --- reading: `at` is a revision; without it, what is written so far ---
+
+    def get(self, key: bytes, at: int | None = None) -> KeyWrite | None:
+        """Return the version of a key that exists at a revision."""
+        found = next(self._select(f"key = ? AND revision <= ? {_NEWEST} LIMIT 1", key, self._at(at)), None)
+        return None if found is None or found.deleted else found
+
+    def between(self, start: bytes, end: bytes, at: int | None = None) -> Iterator[KeyWrite]:
+        """Yield the keys of a range that exist at a revision, in order. Without `end`, the range is one key."""
+        limit = () if end == FROM_KEY else (end or start + b"\0",)
+        query = f"""SELECT key, revision, sub, created, version, lease, offset, size, max(rowid) FROM writes
+            WHERE revision <= ? AND key >= ? {"AND key < ?" if limit else ""} GROUP BY key ORDER BY key"""
+        rows = self._index.execute(query, (self._at(at), start, *limit))
+        return (KeyWrite(*row[:-1]) for row in rows if row[4])
+
+    def under(self, prefix: bytes, at: int | None = None) -> Iterator[KeyWrite]:
+        """Yield the keys with a prefix that exist at a revision, in order."""
+        return self.between(prefix, prefix_end(prefix), at)
+
+    def attached(self, lease: int) -> list[bytes]:
+        """Return the keys that have this lease now, in order."""
+        rows = self._index.execute("SELECT DISTINCT key FROM writes WHERE lease != 0 AND lease = ?", (lease,))
+        return sorted(key for (key,) in rows.fetchall() if (now := self.get(key)) and now.lease == lease)
+
+    def versions(self, key: bytes, at: int | None = None) -> Iterator[KeyWrite]:
+        """Yield the writes to a key up to a revision, newest first."""
+        return self._select(f"key = ? AND revision <= ? {_NEWEST}", key, self._at(at))
+
+    def writes(self, prefix: bytes = b"", first: int = 0, last: int | None = None) -> Iterator[KeyWrite]:
+        """Yield the writes to keys with a prefix between two revisions, oldest first."""
+        where = "substr(key, 1, ?) = ? AND revision BETWEEN ? AND ? ORDER BY rowid"
+        return self._select(where, len(prefix), prefix, first, self._at(last))
+
+    def deletions(self) -> Iterator[KeyWrite]:
+        """Yield the deletions of keys whose last version is in the history, newest first."""
+        return self._select(f"version = 0 AND revision > ? {_NEWEST}", self.first)
+
+    def row(self, write: KeyWrite) -> bytes:
+        """Return a write's row as etcd stores it."""
+        self._rows.seek(write.offset)
+        return self._rows.read(write.size)
+
+    def value(self, write: KeyWrite) -> bytes:
+        """Return a write's value."""
+        return next((each.data for each in protobuf.fields(self.row(write)) if each.number == 5), b"")
+
+    def first_difference(self, digests: Mapping[bytes, bytes]) -> int | None:
+        """Return the first revision at which another database differs, given its `bbolt.writes_plan`; None if there is none."""
+        shared = {key: value for key, value in digests.items() if key < revision_key(self.last + 1)}
+        if not shared:
+            return None
+        low, high = (int.from_bytes(key[:8], "big") for key in (min(shared), max(shared)))
+        for write in self.writes(first=low, last=high):
+            theirs = shared.pop(write.row_key[:17], None)
+            if theirs is not None and theirs != hashlib.sha256(write.row_key + self.row(write)).digest():
+                return write.revision
+        # A live file can show a freed page, with rows that were compacted before our base was taken.
+        return min((found for key in shared if (found := int.from_bytes(key[:8], "big")) > self.first), default=None)
+
+    def _at(self, at: int | None) -> int:
+        return self.last + 1 if at is None else at
+
+    def _select(self, where: str, *values: object) -> Iterator[KeyWrite]:
+        return map(KeyWrite._make, self._index.execute(f"SELECT * FROM writes WHERE {where}", values))
