@@ -391,7 +391,7 @@ class Driver:
         action: Action,
         open_it: Callable[[], AbstractContextManager[IO[bytes]]],
         told: Callable[[int], None] | None = None,
-    ) -> None:
+    ) -> Result:
         """Run an all-or-nothing action that reads a file from standard input. Each attempt reopens the file."""
         command = action.guarded(step.paths.hold, self.token)
         self.sends(step, command)
@@ -403,7 +403,7 @@ class Driver:
                 raise OutcomeUnknown(step.node, _("{command} timed out", command=command.name))
             return result
 
-        self.judge(step, command, self.retry(attempt))
+        return self.judge(step, command, self.retry(attempt))
 
     def relay(self, step: s.Step, source: str, read: Command, action: Action, what: str, *, again: bool = False) -> int:
         """Pipe the output of a command on `source` into an action on the step's node, and return the bytes transferred.

@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from fleetrecover.model import Fleet, Transport
     from fleetrecover.planning.plan import Plan
     from fleetrecover.survey.reader import ReadCache
+    from fleetrecover.util.moments import Moment
 
 
 def say(text: str) -> None:
@@ -169,6 +170,18 @@ def environment(
         memory=memory or ReadCache(),
         unasked=yes is not None,
     )
+
+
+def moment_of(text: str | None, option: str) -> Moment | None:
+    """Parse an option's revision or time, and print how a time was understood. Raises UsageError."""
+    from datetime import UTC, datetime
+
+    from fleetrecover.util.moments import parse_moment, zoned
+
+    moment = None if text is None else parse_moment(text, option, datetime.now(UTC))
+    if moment is not None and moment.time is not None:
+        say(_("{option} {text} means {time}", option=option, text=text, time=zoned(moment.time)))
+    return moment
 
 
 def planned(plan: Any) -> None:

@@ -15,9 +15,10 @@ from fleetrecover.report.waits import Wait, Waits
 
 READS = frozenset(
     {"survey", "diagnose", "plan", "verify", "check", "hosts", "runs", "report", "run-config", "inspect", "support"}
+    | {"history"}
 )
 """Commands that change nothing."""
-ASKS = frozenset({"recover", "step", "undo", "clean", "restore"})
+ASKS = frozenset({"recover", "step", "undo", "clean", "restore", "undelete"})
 """Commands that make all of their changes through steps."""
 
 

@@ -95,6 +95,14 @@ From = Annotated[
         "--from", metavar="FILE", help=_("Use a file from `survey --save` instead of connecting to the nodes.")
     ),
 ]
+At = Annotated[
+    str | None,
+    typer.Option(
+        "--at",
+        metavar="REVISION|TIME",
+        help=_("The moment to go back to: 8812, 14:02, '2026-12-26 14:02:11', RFC 3339 or '20m ago'."),
+    ),
+]
 Yes = Annotated[str | None, typer.Option("--yes", metavar="CLUSTER", help=_("Confirm with the cluster's name."))]
 
 

@@ -19,7 +19,7 @@ from fleetrecover import __version__, escape_unencodable
 from fleetrecover.cli.context import print_json, settings, show_odd_answers
 from fleetrecover.cli.group import CommandGroup, part
 from fleetrecover.cli.interrupt import Interruption, listening
-from fleetrecover.cli.subcommands import check, drill, hosts, init, manual, recovery, runs, support, tools
+from fleetrecover.cli.subcommands import check, drill, history, hosts, init, manual, recovery, runs, support, tools
 from fleetrecover.cli.usage import usage_message
 from fleetrecover.errors import FleetRecoverError, InputError, Interrupted, UsageError
 from fleetrecover.language import LANGUAGES, _, formatted, of_words, speak, spoken
@@ -141,6 +141,7 @@ def hoist(argv: Sequence[str]) -> list[str]:
 
 for _commands in (
     recovery.app,
+    history.app,
     runs.listing,
     tools.app,
     drill.app,

@@ -12,6 +12,7 @@ import re
 from base64 import b64decode
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Protocol
 
 from fleetrecover import limits
@@ -160,7 +161,9 @@ class Executor(Protocol):
         """Whether the operator has given an etcd user and password."""
         ...
 
-    def exec(self, name: str, environment: Sequence[tuple[str, str | None]], words: Sequence[str]) -> tuple[str, ...]:
+    def exec(
+        self, name: str, environment: Sequence[tuple[str, str | None]], words: Sequence[str], *, stdin: bool = False
+    ) -> tuple[str, ...]:
         """Return the argv that runs `words` there."""
         ...
 
@@ -181,6 +184,7 @@ class Etcdctl:
     endpoint: str
     tls: tuple[str, ...] = ()
     anonymous: bool = False  # do not log in, even if the operator has given a user
+    stdin: bool = False  # etcdctl reads its standard input
 
     @property
     def logs_in(self) -> bool:
@@ -207,9 +211,8 @@ class Etcdctl:
         """Return the whole argv."""
         # The login is inherited by name. An ETCDCTL_PASSWORD of the container's own would override its password.
         login = [("ETCDCTL_USER", None), ("ETCDCTL_PASSWORD", "")] if self.logs_in else []
-        return self.via.exec(
-            self.container, [*self.environment, *login], _argv(words, timeout, json=json, login=self.logs_in)
-        )
+        run = partial(self.via.exec, stdin=True) if self.stdin else self.via.exec  # earlier executors lack `stdin`
+        return run(self.container, [*self.environment, *login], _argv(words, timeout, json=json, login=self.logs_in))
 
     def line(
         self, words: Sequence[str], *, timeout: float = limits.ETCDCTL, json: bool = True, under: Sequence[str] = ()

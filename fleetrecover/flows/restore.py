@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import json
 import posixpath
-import re
 import secrets
 import time
 from collections.abc import Callable, Mapping, Sequence
@@ -52,6 +51,7 @@ from fleetrecover.errors import (
     Undetermined,
 )
 from fleetrecover.facts import NodeFacts, Proof, Survey
+from fleetrecover.flows.history import history_reader
 from fleetrecover.flows.losses import losses_of_restore
 from fleetrecover.flows.new_hosts import DefinitionFinder, check_ready
 from fleetrecover.flows.salvage import more_than_a_restore, with_crash_loops
@@ -68,25 +68,20 @@ from fleetrecover.records.results import StepResult
 from fleetrecover.remote import look_at
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.archive import Attachments
-from fleetrecover.snapshots.bucket import DOWNLOADS, BucketStore, obtain_url
-from fleetrecover.snapshots.catalogue import S3, SnapshotState, named_time, select
+from fleetrecover.snapshots.catalogue import SnapshotState, named_time
+from fleetrecover.snapshots.finder import SnapshotFinder
 from fleetrecover.snapshots.from_member import MemberFetcher, named_member
 from fleetrecover.snapshots.kubernetes import read_content
 from fleetrecover.snapshots.listing import (
-    bucket_problem,
-    hosts_by_name,
-    list_path,
-    list_snapshots,
     local_file,
-    named_by_path,
 )
-from fleetrecover.snapshots.store import obtain, obtain_local
 from fleetrecover.snapshots.transfer import Obtained, Progress, silent
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.etcd_users import etcd_users, own_definitions
 from fleetrecover.survey.reader import NodeReader, ReadCache
 from fleetrecover.survey.verify import verify
 from fleetrecover.util.clock import now
+from fleetrecover.util.moments import Moment
 from fleetrecover.util.signals import scratch
 from fleetrecover.util.text import by_host
 
@@ -115,6 +110,7 @@ class RestoreOptions:
     like: Path | None = None
     other_cluster: bool = False
     image: str = ""
+    at: Moment | None = None
 
 
 @dataclass(frozen=True)
@@ -337,7 +333,13 @@ class _Looker:
         name = self.wanted.snapshot
         members = MemberFetcher(survey, self.means.transport, self.directory, self.means.progress)
         sent = None
-        if path is None and note is not None and note.get("snapshot") == name:
+        at = self.wanted.at
+        if note is not None and at is not None and at.revision not in (0, note.get("revision")):
+            raise Refused(
+                _("the open run restores revision {revision}; nothing was changed", revision=note.get("revision")),
+                hint=_("give that revision to resume it, or run `fleetrecover undo --last` first"),
+            )
+        if note is not None and (at is not None or (path is None and note.get("snapshot") == name)):
             # Prefer the copy already on the nodes: the bastion or host that had the original may be gone.
             sent = members.sent(run, states, note)
         if sent is not None:
@@ -346,8 +348,12 @@ class _Looker:
             self.file = members.database(*member)
         else:
             name, self.file = self.from_stores(note, self.directory)
+        if sent is None and at is not None:
+            self.file, self.later_writes = self.at_moment(survey, self.file, note), ()
         content, values = self.file.content, read_content(self.file.path)
-        named = named_time(posixpath.basename(self.file.name)) if sent is None and member is None else None
+        named = (
+            named_time(posixpath.basename(self.file.name)) if sent is None and member is None and at is None else None
+        )
         taken = named.timestamp() if named else values.renewed
         self.chosen = ChosenSnapshot(
             name,
@@ -361,7 +367,7 @@ class _Looker:
             content.cluster_version,
             content.index,
             content.compact_revision,
-            taken=taken or self.file.modified or None,
+            taken=taken or (self.file.modified if at is None else 0) or None,
             by_file_time=taken is None,
             unchecked=content.state is SnapshotState.UNCHECKED,
             encrypted=values.encrypted,
@@ -369,26 +375,19 @@ class _Looker:
         return self.chosen
 
     def from_stores(self, note: Mapping[str, Any] | None, directory: Path) -> tuple[str, Obtained]:
-        """Fetch the snapshot that the argument names. Also return the name under which the run records it."""
-        fleet, transport, progress = self.means.fleet, self.means.transport, self.means.progress
-        if (path := local_file(self.wanted.snapshot)) is not None:
-            return str(path), obtain_local(path, directory)
-        if self.wanted.snapshot.startswith(S3):
-            return self.wanted.snapshot, obtain_url(fleet, transport, self.wanted.snapshot, directory, progress)
-        name, found = self.wanted.snapshot, list_path(fleet, transport, self.wanted.snapshot, progress)
-        listed = posixpath.basename(posixpath.normpath(name))
-        if not found.rows:
-            by_hash = re.fullmatch("[0-9a-f]{8,64}", name)  # only a download tells an object's hash
-            found = list_snapshots(
-                fleet, transport, self.wanted.local, progress=progress, downloads=DOWNLOADS if by_hash else 0
-            )
-            name = listed = named_by_path(found, name, fleet.etcd.snapshots)
-        if problem := bucket_problem(found):
-            self.means.events.note(_("the bucket is not searched: {problem}", problem=problem))
-        noted = str(note["identity"]) if note is not None and note.get("snapshot") == name else None
-        row = select(found, noted if noted and any(row.first.identity == noted for row in found.rows) else listed)
-        bucket = BucketStore(fleet.s3, progress, transport) if fleet.s3 else None
-        return name, obtain(row, hosts_by_name(fleet.hosts), transport, directory, progress, bucket)
+        means, wanted = self.means, self.wanted
+        finder = SnapshotFinder(means.fleet, means.transport, means.events, means.progress, wanted.local)
+        return finder.fetch(wanted.snapshot, directory, note)
+
+    def at_moment(self, survey: Survey, file: Obtained, note: Mapping[str, Any] | None) -> Obtained:
+        """Return the database of the moment that `--at` names. A time such as "20m ago" means what it did when the run began."""
+        assert self.wanted.at is not None
+        moment = Moment(int(note["revision"])) if note is not None and self.wanted.at.time else self.wanted.at
+        with history_reader(survey, self.means.transport, self.means.events, self.means.progress) as reader:
+            rewound, history = reader.rewind(file, moment)
+            told = history.dated(rewound.content.revision)
+            self.means.events.note(_("restoring {moment}, from {source}", moment=told, source=history.source))
+        return rewound
 
     def neighbours(self, survey: Survey) -> dict[str, tuple[str, ...]]:
         names = (s.ROLLING, *self.means.fleet.kubernetes.restart)

@@ -30,9 +30,9 @@ def summary_rows(losses: Document) -> list[tuple[str, str]]:
     if losses["problem"]:
         return [(_("Objects"), _("unknown: {problem}", problem=losses["problem"]))]
     rows = [
-        (title, _sentence([group for group in losses["groups"] if group["effect"] == effect], total))
+        (title, group_summary([group for group in losses["groups"] if group["effect"] == effect]))
         for effect, title in TITLES.items()
-        if (total := losses["totals"][effect])
+        if losses["totals"][effect]
     ]
     rows = rows or [(_("Objects"), _("none lost, apart from heartbeats") if losses["heartbeats"] else _("none lost"))]
     return rows + [(_("Note"), note) for note in losses["notes"]]
@@ -82,7 +82,8 @@ def heading(losses: Document) -> str:
     )
 
 
-def _sentence(groups: Sequence[Document], total: int) -> str:
+def group_summary(groups: Sequence[Document]) -> str:
+    """Count the objects of the most telling groups, such as "3 deployments, 1 secret in shop"."""
     shown = sorted(
         groups, key=lambda group: (group["kind"] in _DERIVED, group["kind"] not in _PRECIOUS, -group["count"])
     )[:SHOWN]
@@ -97,7 +98,7 @@ def _sentence(groups: Sequence[Document], total: int) -> str:
         )
         places.setdefault(place, []).append(_amount(group["count"], group["kind"]))
     parts = [", ".join(amounts) + place for place, amounts in places.items()]
-    if more := total - sum(group["count"] for group in shown):
+    if more := sum(group["count"] for group in groups) - sum(group["count"] for group in shown):
         parts.append(
             ngettext("{more:,} more object (-v lists it)", "{more:,} more objects (-v lists them)", more, more=more)
             if parts

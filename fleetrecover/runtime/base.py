@@ -382,8 +382,13 @@ class Instances(Protocol):
         """Whether the operator has given an etcd user and password."""
         ...
 
-    def exec(self, name: str, environment: Sequence[tuple[str, str | None]], words: Sequence[str]) -> tuple[str, ...]:
-        """Return the argv that runs a program with the instance's network and files. A None variable is inherited."""
+    def exec(
+        self, name: str, environment: Sequence[tuple[str, str | None]], words: Sequence[str], *, stdin: bool = False
+    ) -> tuple[str, ...]:
+        """Return the argv that runs a program with the instance's network and files. A None variable is inherited.
+
+        Only with `stdin` is the program sure to get the standard input.
+        """
         ...
 
     def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> str:

@@ -212,10 +212,12 @@ class Containers(ContainerDefinitions):
 
     # --- etcdctl ---
 
-    def exec(self, name: str, environment: Sequence[tuple[str, str | None]], words: Sequence[str]) -> tuple[str, ...]:
+    def exec(
+        self, name: str, environment: Sequence[tuple[str, str | None]], words: Sequence[str], *, stdin: bool = False
+    ) -> tuple[str, ...]:
         """Return the arguments that run a program in the container. The image needs no shell."""
         given = (word for key, value in environment for word in ("-e", key if value is None else f"{key}={value}"))
-        return (self.cli, "exec", *given, name, *words)
+        return (self.cli, "exec", *(["-i"] if stdin else []), *given, name, *words)
 
     def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> str:
         """Return a script that does the same as `exec`, faster where possible."""

@@ -212,7 +212,9 @@ class StaticPods(ContainerDefinitions):
         """Probe an instance's last log lines."""
         return pods.logs(name, lines)
 
-    def exec(self, name: str, environment: Sequence[tuple[str, str | None]], words: Sequence[str]) -> tuple[str, ...]:
+    def exec(
+        self, name: str, environment: Sequence[tuple[str, str | None]], words: Sequence[str], *, stdin: bool = False
+    ) -> tuple[str, ...]:
         """Return the arguments that run a program with an instance's files and network."""
         return pods.inside(name, [(key, value) for key, value in environment if value is not None], words)
 

@@ -252,7 +252,9 @@ class Systemd(ServiceDefinitions):
 
     # --- etcdctl ---
 
-    def exec(self, name: str, environment: Sequence[tuple[str, str | None]], words: Sequence[str]) -> tuple[str, ...]:
+    def exec(
+        self, name: str, environment: Sequence[tuple[str, str | None]], words: Sequence[str], *, stdin: bool = False
+    ) -> tuple[str, ...]:
         """Return the arguments that run a host binary. Empty variables are omitted, because etcdctl would apply them."""
         if name == "…":  # the placeholder in a displayed plan; no instance has this name
             return tuple(words)

@@ -46,18 +46,20 @@ def list_snapshots(
     memory: ReadCache | None = None,
     downloads: int = DOWNLOADS,
     only: str = "",
+    inspects: bool = True,
 ) -> Catalogue:
     """List the snapshots of all nodes and the bucket. A place that fails is recorded in the catalogue's `problems`.
 
     With `survey`, each row says what a restore would lose; `memory` is that survey's cache. With `newest`, only that
     many of each node's latest files are inspected. Of the bucket's, at most `downloads` are. `only` selects one
-    file name on the nodes.
+    file name on the nodes. Without `inspects`, no file on the nodes is opened.
     """
     reads, contents = memory or ReadCache(), ContentCache()
 
     def of_host(host: Host) -> list[SnapshotCopy] | str:
         try:
-            return HostStore(host, transport, fleet.etcd.snapshots, progress, reads, contents, only).files(newest)
+            store = HostStore(host, transport, fleet.etcd.snapshots, progress, reads, contents, only, inspects)
+            return store.files(newest)
         except StoreError as error:
             return error.message
 

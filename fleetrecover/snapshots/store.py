@@ -235,6 +235,7 @@ class HostStore:
     memory: ReadCache = field(default_factory=ReadCache)
     contents: ContentCache = field(default_factory=ContentCache)
     only: str = ""
+    inspects: bool = True
 
     def files(self, newest: int | None = None) -> list[SnapshotCopy]:
         """See SnapshotStore."""
@@ -282,6 +283,8 @@ class HostStore:
             return replace(row, reason=_("the login user may not read it"))
         if file.name.endswith(OLD_PART):
             return replace(row, reason=_("left over from an interrupted save"))
+        if not self.inspects:
+            return replace(row, state=SnapshotState.NOT_READ)
         try:
             kind = archive.recognise(file.head, file.size, file.name)
             row = replace(row, kind=kind)

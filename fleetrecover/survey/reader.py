@@ -249,7 +249,16 @@ STEADY = (*BESIDE, "starters")
 """Probes whose results a second survey reuses if it immediately follows the first."""
 CONTENTS = (IMAGES, "wal-file", "ranges")
 """Probes that read content which rarely changes between surveys."""
-DATA = ("wal-file", "ranges", "file-part", "tree-check", "seed-contents", "seed-send", "server-configuration")
+DATA = (
+    "read-keys",
+    "wal-file",
+    "ranges",
+    "file-part",
+    "tree-check",
+    "seed-contents",
+    "seed-send",
+    "server-configuration",
+)
 """Probes that print cluster data, including secrets. Their output is never quoted in a message."""
 AROUND = (
     *("endpoint-status", "endpoint-health", "member-list", "alarm-list"),

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from fleetrecover.cli.context import ask, open_fleet, planned, print_json, say, settings
+from fleetrecover.cli.context import ask, moment_of, open_fleet, planned, print_json, say, settings
 from fleetrecover.cli.group import CommandGroup
-from fleetrecover.cli.params import Dead, Yes, recover_options
+from fleetrecover.cli.params import At, Dead, Yes, recover_options
 from fleetrecover.errors import Degraded, InputError, Refused, Undetermined, UsageError
 from fleetrecover.language import _, counted, formatted, joined, ngettext
 
@@ -152,6 +152,7 @@ def restore(
     ] = False,
     like: Like = None,
     image: Image = "",
+    at: At = None,
     dry_run: Annotated[
         bool, typer.Option("--dry-run", help=_("Check the snapshot and show the plan, but change nothing."))
     ] = False,
@@ -162,7 +163,9 @@ def restore(
     from fleetrecover.report.snapshots import preview_document, print_restore_plan, print_restored, restored_document
 
     names = recover_options(dead, None).dead
-    wanted = RestoreOptions(snapshot, names, local, replace_living, like, other_cluster, image)
+    wanted = RestoreOptions(
+        snapshot, names, local, replace_living, like, other_cluster, image, at=moment_of(at, "--at")
+    )
     with open_fleet() as (fleet, transport):
 
         def confirm(survey: Any, plan: Any) -> None:

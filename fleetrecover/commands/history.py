@@ -1,0 +1,107 @@
+"""Read and create keys with `etcdctl txn`. Keys and values go to its standard input, never on a command line."""
+
+from __future__ import annotations
+
+import re
+from base64 import b64decode
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from fleetrecover import bounds, limits
+from fleetrecover.commands.base import Action, Probe
+from fleetrecover.commands.etcdctl import Etcdctl
+from fleetrecover.commands.shell import quote
+from fleetrecover.language import _
+from fleetrecover.model import Command, Result
+from fleetrecover.util.documents import parse_json
+from fleetrecover.util.parsing import whole
+
+_OPERATIONS = 100
+"""Keys in one transaction. etcd allows 128 by default."""
+_BYTES = bounds.MIB
+"""Bytes of keys and values in one transaction, unless one key has more. etcd allows 1.5 MiB by default."""
+_ESCAPED = re.compile(rb"[^A-Za-z0-9/._:-]+")
+
+
+@dataclass(frozen=True)
+class StoredKey:
+    """A key in the running cluster. `value` is empty unless it was asked for. `version` counts its writes."""
+
+    value: bytes
+    version: int
+
+
+@dataclass(frozen=True)
+class TxnResult:
+    """Whether a transaction's comparisons held, and the keys that it read."""
+
+    succeeded: bool
+    keys: dict[bytes, StoredKey]
+
+
+def batches(sizes: Iterable[tuple[bytes, int]]) -> Iterator[list[bytes]]:
+    """Cut keys, each given with the size of its value, into groups that fit in one transaction."""
+    batch: list[bytes] = []
+    total = 0
+    for key, size in sizes:
+        if batch and (len(batch) == _OPERATIONS or total + size + 3 * len(key) > _BYTES):
+            yield batch
+            batch, total = [], 0
+        batch.append(key)
+        total += size + 3 * len(key)
+    yield from [batch] if batch else []
+
+
+def reads(keys: Sequence[bytes], *, values: bool = False, prefix: bool = False) -> bytes:
+    """Return the input of a transaction that only reads."""
+    flags = (b"" if values else b"--keys-only ") + (b"--prefix " if prefix else b"")
+    return b"\n" + b"".join(b"get %s-- %s\n" % (flags, _quoted(key)) for key in keys) + b"\n\n"
+
+
+def creates(pairs: Sequence[tuple[bytes, bytes]]) -> bytes:
+    """Return the input of a transaction that creates all these keys, or none if any of them exists."""
+    absent = b"".join(b'create(%s) = "0"\n' % _quoted(key) for key, __ in pairs)
+    return (
+        absent + b"\n" + b"".join(b"put -- %s %s\n" % (_quoted(key), _quoted(value)) for key, value in pairs) + b"\n\n"
+    )
+
+
+def _quoted(data: bytes) -> bytes:
+    """Quote bytes as a Go string, which is what etcdctl parses."""
+    return b'"%s"' % _ESCAPED.sub(lambda found: b"\\x" + found[0].hex(" ").encode().replace(b" ", b"\\x"), data)
+
+
+def transaction(ctl: Etcdctl, name: str) -> Command:
+    """Return the command that runs the transaction on its standard input."""
+    line = replace(ctl, stdin=True).line(["txn"], timeout=limits.COUNT)
+    # etcdctl quotes a line that it cannot parse, and its debug log may too. Only etcd's own errors get through.
+    script = (
+        f"{{ said=$({line} 2>&1 >&3); }} 3>&1 && exit 0\n"
+        "printf '%s\\n' \"$said\" | grep -oE 'etcdserver: [a-z ,:]+|context deadline exceeded' | tail -n 1 >&2\nexit 1\n"
+    )
+    return Command(name, script, timeout=limits.COUNT + limits.ETCD_LOGIN + limits.ETCDCTL_MORE, shown=line)
+
+
+def create_keys(ctl: Etcdctl) -> Action:
+    """Return the action that runs the input from `creates`."""
+    return Action(transaction(ctl, "create-keys"), undo=_("delete the objects again"))
+
+
+def parse_transaction(result: Result) -> TxnResult:
+    """Parse etcdctl's JSON. The names around each `kvs` differ between versions."""
+    document = parse_json(result.text)
+
+    def rows(part: Any) -> Iterator[Any]:
+        if isinstance(part, dict):
+            yield from part.get("kvs") or (row for each in part.values() for row in rows(each))
+
+    found = (row for response in document.get("responses") or () for row in rows(response))
+    keys = {b64decode(row["key"]): StoredKey(b64decode(row.get("value", "")), int(row["version"])) for row in found}
+    return TxnResult(bool(document.get("succeeded")), keys)
+
+
+def created_at(path: str) -> Probe[int]:
+    """Read when a file was created, in Unix seconds; 0 if the filesystem does not record it."""
+    script = f"stat -c %W {quote(path)} 2>/dev/null | grep -x '[0-9][0-9]*' || echo 0\n"
+    return Probe(Command("created-at", script, timeout=limits.PEEK), lambda result: whole(result.text.strip()))

@@ -1,0 +1,59 @@
+"""Fetch the snapshot that an argument names: a local file, an object in S3, a path on the nodes, a name or a hash."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from fleetrecover.apply.events import Events
+from fleetrecover.language import _
+from fleetrecover.model import Fleet, Transport
+from fleetrecover.snapshots.bucket import DOWNLOADS, BucketStore, obtain_url
+from fleetrecover.snapshots.catalogue import S3, select
+from fleetrecover.snapshots.listing import (
+    bucket_problem,
+    hosts_by_name,
+    list_path,
+    list_snapshots,
+    local_file,
+    named_by_path,
+)
+from fleetrecover.snapshots.store import obtain, obtain_local
+from fleetrecover.snapshots.transfer import Obtained, Progress
+
+
+@dataclass(frozen=True)
+class SnapshotFinder:
+    """Searches the nodes, the bucket and the directory `local`."""
+
+    fleet: Fleet
+    transport: Transport
+    events: Events
+    progress: Progress
+    local: Path | None = None
+
+    def fetch(self, wanted: str, directory: Path, note: Mapping[str, Any] | None = None) -> tuple[str, Obtained]:
+        """Return the name under which a run records the snapshot, and its file. `note` is the record of an open restore."""
+        fleet, transport, progress = self.fleet, self.transport, self.progress
+        if (path := local_file(wanted)) is not None:
+            return str(path), obtain_local(path, directory)
+        if wanted.startswith(S3):
+            return wanted, obtain_url(fleet, transport, wanted, directory, progress)
+        name, found = wanted, list_path(fleet, transport, wanted, progress)
+        listed = posixpath.basename(posixpath.normpath(name))
+        if not found.rows:
+            by_hash = re.fullmatch("[0-9a-f]{8,64}", name)  # only a download tells an object's hash
+            found = list_snapshots(
+                fleet, transport, self.local, progress=progress, downloads=DOWNLOADS if by_hash else 0
+            )
+            name = listed = named_by_path(found, name, fleet.etcd.snapshots)
+        if problem := bucket_problem(found):
+            self.events.note(_("the bucket is not searched: {problem}", problem=problem))
+        noted = str(note["identity"]) if note is not None and note.get("snapshot") == name else None
+        row = select(found, noted if noted and any(row.first.identity == noted for row in found.rows) else listed)
+        bucket = BucketStore(fleet.s3, progress, transport) if fleet.s3 else None
+        return name, obtain(row, hosts_by_name(fleet.hosts), transport, directory, progress, bucket)

@@ -1,0 +1,203 @@
+"""`history`, `undelete` and `snapshot restore --at` on real hosts."""
+
+import shlex
+from base64 import b64decode
+from contextlib import closing
+from datetime import UTC, datetime
+
+import pytest
+
+from fleetrecover.lab import control_plane, workload
+from fleetrecover.lab.api_client import ApiFailed, path_of
+from fleetrecover.lab.client import EtcdFailed, encode
+from fleetrecover.lab.system import wait_until
+from tests import schemas
+from tests.e2e.snapshots import content, destroy, restored, saved
+from tests.etcd.workload import EVERYTHING, Workload, state_in, text
+
+pytestmark = pytest.mark.lab
+SLOW = pytest.mark.slow
+
+
+def post(lab, path, body):
+    with closing(lab.client(60).connect("etcd1")) as connection:
+        return connection.request("POST", f"/v3{path}", body)
+
+
+def revision(lab):
+    return int(post(lab, "/kv/range", {"key": encode("x")})["header"]["revision"])
+
+
+def compact(lab):
+    post(lab, "/kv/compaction", {"revision": revision(lab), "physical": True})
+
+
+def delete(lab, prefix):
+    post(lab, "/kv/deleterange", {"key": encode(prefix), "range_end": encode(prefix[:-1] + "0")})
+
+
+def document(tool, command, *words, code=0):
+    ran = tool.run(command, *words, "--json")
+    assert ran.code == code, f"{ran.err}\n{ran.out}"
+    schemas.check(command, ran.document)
+    return ran.document
+
+
+def typed(tool, lab, command):
+    """Type a command that was printed."""
+    return document(tool, *shlex.split(command)[1:], "--yes", lab.name)
+
+
+def with_a_past(lab, tool):
+    """A restored cluster, whose WAL therefore needs a snapshot as its base."""
+    lab.client().fill("/past/", 50)
+    saved(tool, "past")
+    restored(tool, lab, "past", "--replace-living")
+
+
+def exists(api, path):
+    try:
+        return bool(api.request("GET", path))
+    except ApiFailed as error:
+        assert error.status == 404, error
+        return False
+
+
+def test_a_deleted_namespace_comes_back_under_a_running_kubernetes(fleet):
+    lab, tool = fleet(3, "3.5.16", kubernetes_version="1.34.3")
+    api = control_plane.client(lab.state)
+    started = "docker inspect -f '{{.Name}} {{.State.StartedAt}}' $(docker ps -q) | sort"
+    workload.deploy(lab, "web")
+    service = {"spec": {"type": "NodePort", "ports": [{"port": 80, "nodePort": 30080}]}}
+    api.request("POST", "/api/v1/namespaces/shop/services", {"metadata": {"name": "web"}, **service})
+    saved(tool, "nightly")
+    api.create("secrets", "late")
+    api.request("DELETE", f"{path_of('configmaps')}/web")
+    api.request("DELETE", "/api/v1/namespaces/shop")
+    wait_until(lambda: not exists(api, "/api/v1/namespaces/shop"), "the namespace to go", workload.PATIENCE)
+    api.create("namespaces", "other")
+    api.request("POST", "/api/v1/namespaces/other/services", {"metadata": {"name": "taker"}, **service})
+    compact(lab)
+    before = [lab.shell(host.name, started) for host in lab.hosts]
+    other = api.request("GET", "/api/v1/namespaces/other/services/taker")
+
+    history = document(tool, "history")
+    whole, single = history["deletions"][:2]
+    assert whole["whole_namespace"] and history["next"] == "fleetrecover undelete --namespace shop"
+    assert {each["kind"]: each["count"] for each in whole["objects"]}.items() >= {
+        "secrets": 2,
+        "deployments": 1,
+    }.items()
+    assert single["command"] == "fleetrecover undelete --object configmaps/shop/web"
+    assert datetime.fromisoformat(whole["approximate_time"]) <= datetime.now(UTC)
+    assert "namespace shop: 2 secrets" in tool.run("history").out
+    assert document(tool, "undelete", "--object", "secret/shop/late", "--yes", lab.name, code=10)["left_out"]
+
+    done = typed(tool, lab, history["next"])
+    assert any("30080" in each and "services/other/taker" in each for each in done["cautions"])
+    secret = api.request("GET", f"{path_of('secrets')}/late")
+    assert b64decode(secret["data"]["password"]) == b"password-of-late"
+    assert not exists(api, f"{path_of('configmaps')}/web")
+    api.request("PATCH", f"{path_of('deployments')}/web", {"spec": {"replicas": 3}})
+    wait_until(lambda: len(workload.stored(lab, "pods")) == 3, "a third pod", workload.PATIENCE)
+    assert api.request("GET", "/api/v1/namespaces/shop")["status"]["phase"] == "Active"
+    assert api.request("GET", "/api/v1/namespaces/other/services/taker") == other
+    assert [lab.shell(host.name, started) for host in lab.hosts] == before
+
+    assert typed(tool, lab, single["command"])["created"] == 1 and exists(api, f"{path_of('configmaps')}/web")
+    held = {"metadata": {"name": "held", "finalizers": ["lab.test/hold"]}}
+    api.request("POST", path_of("configmaps"), held)
+    api.request("DELETE", "/api/v1/namespaces/shop")
+    refused = tool.run("undelete", "--namespace", "shop", "--yes", lab.name)
+    assert refused.code == 20 and "still terminating" in refused.err
+
+
+@pytest.mark.parametrize(
+    ("runtime", "etcd"),
+    [
+        ("docker", "3.4.23"),
+        *(pytest.param("docker", each, marks=SLOW) for each in ("3.5.16", "3.6.14", "3.7.1")),
+        *(pytest.param(each, "3.5.16", marks=SLOW) for each in ("podman", "systemd", "static-pod", "k3s")),
+    ],
+)
+def test_deleted_keys_come_back_and_nothing_is_overwritten(fleet, tmp_path, runtime, etcd):
+    lab, tool = fleet(3, etcd, runtime=runtime)
+    lab.client().fill("/app/", 250)
+    if runtime == "docker":
+        with_a_past(lab, tool)
+    saved(tool, "nightly")
+    odd = {b'/app/-a "b"\n\xff\0': bytes(range(256)) * 4096, b"/app/empty": b"", b"/app/secret": b"hunter2-hunter2"}
+    for key, value in odd.items():
+        post(lab, "/kv/put", {"key": text(key), "value": text(value)})
+    post(lab, "/lease/grant", {"ID": 7, "TTL": 3600})
+    post(lab, "/kv/put", {"key": encode("/app/leased"), "lease": 7})
+    expected = content(lab, "etcd1")
+    delete(lab, "/app/")
+    lab.client().put("/app/00000007", "newer")
+    lab.client().put("/later", "stays")
+    compact(lab)
+    saved(tool, "too-late")
+    now = content(lab, "etcd1")
+
+    history = document(tool, "history")
+    assert history["first"]["approximate_time"] is None
+    words = shlex.split(history["next"])[2:]
+    assert document(tool, "undelete", *words, "--dry-run")["outcome"] == "dry-run" and content(lab, "etcd1") == now
+    assert tool.run("undelete", "--prefix", "/app/", "--at", "1m ago", "--yes", lab.name).code == 20
+    ran = tool.run("undelete", *words, "--yes", lab.name, "-v", "--log", str(tmp_path / "log"))
+    assert ran.code == 0, ran.err
+    del expected[encode("/app/leased")]
+    assert content(lab, "etcd3") == expected | now
+
+    assert typed(tool, lab, history["next"])["outcome"] == "nothing"
+    post(lab, "/kv/deleterange", {"key": encode("/app/secret")})  # what an interrupted run leaves
+    assert typed(tool, lab, history["next"])["created"] == 1
+    records = "".join(each.read_text() for each in (*tool.state.rglob("*.jsonl"), tmp_path / "log"))
+    assert "/app/secret" in records and "hunter2" not in records + ran.out + ran.err
+    assert "/app/secret" in tool.run("report", "--last").out
+
+
+def test_a_moment_before_the_wal_is_refused_and_taken_from_the_snapshot_alone(fleet):
+    lab, tool = fleet(1, "3.5.16")
+    written = lab.client().fill("/app/", 20)
+    saved(tool, "old")
+    before = revision(lab)
+    delete(lab, "/app/")
+    compact(lab)
+    saved(tool, "emptied")
+    restored(tool, lab, "emptied", "--replace-living")
+    lab.client().fill("/live/", 5)
+    delete(lab, "/live/")
+
+    history = document(tool, "history")
+    assert (history["snapshot"], history["member"]) == (None, "etcd1") and history["first"]["revision"] > before
+    assert typed(tool, lab, history["next"])["created"] == 5
+    refused = tool.run("undelete", "--prefix", "/app/", "--at", str(before), "--yes", lab.name)
+    assert (
+        refused.code == 20 and f"revision {history['first']['revision']} to" in refused.err and "--from" in refused.err
+    )
+    assert document(tool, "undelete", "--prefix", "/app/", "--from", "old", "--yes", lab.name)["created"] == 20
+    assert lab.client().read("/app/") == written
+
+
+@pytest.mark.parametrize("etcd", ["3.5.16", *(pytest.param(each, marks=SLOW) for each in ("3.4.23", "3.7.1"))])
+def test_a_restore_to_a_revision_gives_what_a_client_saw_then(fleet, etcd):
+    lab, tool = fleet(1, etcd)
+    work = Workload(lambda path, body: post(lab, path, body), EtcdFailed, seed=3)
+    work.run(30)
+    saved(tool, "nightly")
+    first = work.revision
+    work.run(80)
+    work.compact()
+    for number, at in enumerate((work.revision - 1, (first + work.revision) // 2, first)):
+        if number == 1:
+            lab.shell("etcd1", "docker stop etcd")  # the WAL of a stopped member serves too
+        restored(tool, lab, "nightly", "--at", str(at), "--replace-living")
+        assert state_in(post(lab, "/kv/range", EVERYTHING)) == work.seen[at]
+        assert revision(lab) > work.revision
+        if number < 2:
+            undone = tool.run("undo", "--last", "--yes", lab.name, "--accept-loss", "unknown")
+            assert undone.code == 0, undone.err
+    destroy(lab)
+    refused = tool.run("snapshot", "restore", "nightly", "--at", str(first + 1), "--yes", lab.name)
+    assert refused.code == 20 and "cannot be reached" in refused.err
