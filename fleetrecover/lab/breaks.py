@@ -10,8 +10,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from fleetrecover.errors import InputError
-from fleetrecover.lab import damage
+from fleetrecover.lab import control_plane, damage, workload
 from fleetrecover.lab import host as hosts
+from fleetrecover.lab.api_client import NAMESPACE
 from fleetrecover.lab.layout import PODS
 from fleetrecover.lab.system import wait_until
 from fleetrecover.language import _
@@ -109,6 +110,21 @@ def rebootstrap(lab: Lab, name: str) -> None:
 newborn = rebootstrap  # the released name
 
 
+def delete(lab: Lab, name: str) -> None:
+    """Delete the namespace `shop`, or without Kubernetes the keys under /shop/. Then compact, so that etcd forgets them."""
+    lab.host(name)
+    client = lab.client()
+    if lab.state.kubernetes_version:
+        workload.deploy(lab, "web")
+        control_plane.client(lab.state).request("DELETE", f"/api/v1/namespaces/{NAMESPACE}")
+        key = f"/registry/namespaces/{NAMESPACE}"
+        wait_until(lambda: key not in client.keys(key, name), _("the namespace to go"), workload.PATIENCE, 0.5)
+    else:
+        client.fill(f"/{NAMESPACE}/", 100, host=name)
+        client.delete(f"/{NAMESPACE}/", name)
+    client.compact(name)
+
+
 def torn(tear: Callable[[Path], None]) -> Callable[[Lab, str], None]:
     """Return the break in which a power cut damages the host's `member` directory in that way."""
 
@@ -167,6 +183,7 @@ BREAKAGES: dict[str, Callable[[Lab, str], None]] = {
     "rebootstrap": rebootstrap,
     "stale": stale,
     "swap": swap,
+    "delete": delete,
     "tear-db": torn(damage.tear_database),
     "tear-wal": torn(damage.tear_wal),
     "cert": cert,

@@ -118,6 +118,18 @@ class Client:
         found = answer.get("kvs") or []
         return decode(found[0].get("value", "")) if found else None
 
+    def delete(self, prefix: str, host: str | None = None) -> None:
+        """Delete the keys that start with `prefix`."""
+        self._ask(host, "/kv/deleterange", _range_of(prefix))
+
+    def revision(self, host: str | None = None) -> int:
+        """Return the cluster's revision."""
+        return int(self._ask(host, "/kv/range", {"key": encode("x")})["header"]["revision"])
+
+    def compact(self, host: str | None = None) -> None:
+        """Compact to the current revision, and wait until the member has done so."""
+        self._ask(host, "/kv/compaction", {"revision": self.revision(host), "physical": True})
+
     def count(self, prefix: str = "", host: str | None = None, *, serializable: bool = False) -> int:
         """How many keys start with `prefix`."""
         body = {**_range_of(prefix), "count_only": True, "serializable": serializable}

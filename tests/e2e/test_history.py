@@ -9,6 +9,7 @@ import pytest
 
 from fleetrecover.lab import control_plane, workload
 from fleetrecover.lab.api_client import ApiFailed, path_of
+from fleetrecover.lab.breaks import BREAKAGES
 from fleetrecover.lab.client import EtcdFailed, encode
 from fleetrecover.lab.system import wait_until
 from tests import schemas
@@ -22,18 +23,6 @@ SLOW = pytest.mark.slow
 def post(lab, path, body):
     with closing(lab.client(60).connect("etcd1")) as connection:
         return connection.request("POST", f"/v3{path}", body)
-
-
-def revision(lab):
-    return int(post(lab, "/kv/range", {"key": encode("x")})["header"]["revision"])
-
-
-def compact(lab):
-    post(lab, "/kv/compaction", {"revision": revision(lab), "physical": True})
-
-
-def delete(lab, prefix):
-    post(lab, "/kv/deleterange", {"key": encode(prefix), "range_end": encode(prefix[:-1] + "0")})
 
 
 def document(tool, command, *words, code=0):
@@ -77,7 +66,7 @@ def test_a_deleted_namespace_comes_back_under_a_running_kubernetes(fleet):
     wait_until(lambda: not exists(api, "/api/v1/namespaces/shop"), "the namespace to go", workload.PATIENCE)
     api.create("namespaces", "other")
     api.request("POST", "/api/v1/namespaces/other/services", {"metadata": {"name": "taker"}, **service})
-    compact(lab)
+    lab.client().compact()
     before = [lab.shell(host.name, started) for host in lab.hosts]
     other = api.request("GET", "/api/v1/namespaces/other/services/taker")
 
@@ -132,10 +121,10 @@ def test_deleted_keys_come_back_and_nothing_is_overwritten(fleet, tmp_path, runt
     post(lab, "/lease/grant", {"ID": 7, "TTL": 3600})
     post(lab, "/kv/put", {"key": encode("/app/leased"), "lease": 7})
     expected = content(lab, "etcd1")
-    delete(lab, "/app/")
+    lab.client().delete("/app/")
     lab.client().put("/app/00000007", "newer")
     lab.client().put("/later", "stays")
-    compact(lab)
+    lab.client().compact()
     saved(tool, "too-late")
     now = content(lab, "etcd1")
 
@@ -161,13 +150,13 @@ def test_a_moment_before_the_wal_is_refused_and_taken_from_the_snapshot_alone(fl
     lab, tool = fleet(1, "3.5.16")
     written = lab.client().fill("/app/", 20)
     saved(tool, "old")
-    before = revision(lab)
-    delete(lab, "/app/")
-    compact(lab)
+    before = lab.client().revision()
+    lab.client().delete("/app/")
+    lab.client().compact()
     saved(tool, "emptied")
     restored(tool, lab, "emptied", "--replace-living")
     lab.client().fill("/live/", 5)
-    delete(lab, "/live/")
+    lab.client().delete("/live/")
 
     history = document(tool, "history")
     assert (history["snapshot"], history["member"]) == (None, "etcd1") and history["first"]["revision"] > before
@@ -194,10 +183,17 @@ def test_a_restore_to_a_revision_gives_what_a_client_saw_then(fleet, etcd):
             lab.shell("etcd1", "docker stop etcd")  # the WAL of a stopped member serves too
         restored(tool, lab, "nightly", "--at", str(at), "--replace-living")
         assert state_in(post(lab, "/kv/range", EVERYTHING)) == work.seen[at]
-        assert revision(lab) > work.revision
+        assert lab.client().revision() > work.revision
         if number < 2:
             undone = tool.run("undo", "--last", "--yes", lab.name, "--accept-loss", "unknown")
             assert undone.code == 0, undone.err
     destroy(lab)
     refused = tool.run("snapshot", "restore", "nightly", "--at", str(first + 1), "--yes", lab.name)
     assert refused.code == 20 and "cannot be reached" in refused.err
+
+
+@SLOW
+def test_the_lab_offers_a_deletion_to_practise_on(fleet):
+    lab, tool = fleet(1, "3.5.16")
+    BREAKAGES["delete"](lab, "etcd1")
+    assert typed(tool, lab, document(tool, "history")["next"])["created"] == lab.client().count("/shop/") == 100
