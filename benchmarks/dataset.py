@@ -53,7 +53,7 @@ def _put(number: int) -> dict[str, object]:
     return {"request_put": {"key": encode(key), "value": encode(value)}}
 
 
-def _write(lab: Lab, numbers: range, batch: int, threads: int) -> int:
+def write(lab: Lab, numbers: range, batch: int, threads: int) -> int:
     """Write these objects, `batch` to a transaction, and return the last revision."""
 
     def work(lane: int) -> int:
@@ -76,14 +76,14 @@ def fill(lab: Lab, version: str, megabytes: int) -> None:
     compacted = min(count * 9 // 10, count - tail)
     with etcd_flags("--snapshot-count=5"):
         lab.reset_etcd(version)
-    revision = _write(lab, range(compacted), 100, 2)
-    _write(lab, range(compacted, count - tail), 100, 2)
+    revision = write(lab, range(compacted), 100, 2)
+    write(lab, range(compacted, count - tail), 100, 2)
     with closing(lab.client(timeout=300).connect(lab.hosts[0].name)) as connection:
         connection.request("POST", "/v3/kv/compaction", {"revision": revision, "physical": True})
     for host in lab.hosts:
         lab.upgrade_etcd(host.name, version)  # the same version, without --snapshot-count
     lab.wait_healthy(timeout=300)
-    _write(lab, range(count - tail, count), 1, 8)
+    write(lab, range(count - tail, count), 1, 8)
 
 
 @dataclass

@@ -12,9 +12,9 @@
 | ansible | a playbook of it (runbook.yml), with pipelining and kept connections; from `pip install ansible-core` |
 
 Needs root and the lab. In each round all hosts lose power during writes, and the disks of a majority are wiped. With `--killed`
-only the containers are killed. *Writable* is the time until a member acknowledges a write, *whole* until the command exits, and
-*first change* until fleetrecover's first step, by its journal. The contenders take turns. The table has medians, and ratios to
-the first contender. Memory is the peak of the command's own process.
+only the containers are killed. *First write* is the time until a member acknowledges a write, and *downtime* adds the longest
+later stall. *Whole* is the time until the command exits, and *first change* until fleetrecover's first step, by its journal. The
+contenders take turns. The table has medians, and ratios to the runbook. Memory is the peak of the command's own process.
 
 `--data` gives database sizes in megabytes (see dataset.py) and implies `--killed`. `--torn` also destroys the survivor's last
 transaction, which only fleetrecover repairs. `--rtt` (milliseconds) and `--mbit` put a proxy in front of every sshd; if `remote`
@@ -39,13 +39,14 @@ from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from datetime import datetime
 from functools import partial
-from itertools import cycle, product
+from itertools import cycle, pairwise, product
 from pathlib import Path
 from statistics import median
 
 from benchmarks.dataset import QUOTA, Dataset, Outage, etcd_flags
 from fleetrecover.lab import Lab
 from fleetrecover.lab import host as lab_host
+from fleetrecover.lab.client import EtcdFailed, encode
 from fleetrecover.lab.drill import leader_of
 from tests.e2e.proxy import Proxy, proxied
 from tests.e2e.test_networks import inventory
@@ -66,6 +67,11 @@ class Taken:
     lost: int
     first: float | None = None
     memory: int = 0
+    stall: float = 0.0  # the longest time without an acknowledged write, after the first
+
+    @property
+    def downtime(self) -> float:
+        return self.writable + self.stall
 
 
 @dataclass
@@ -194,15 +200,23 @@ def lose_most(lab: Lab, *, killed: bool = False) -> Outage:
     return acknowledged, leader
 
 
-def first_write(lab: Lab, begun: float, ended: threading.Event) -> float:
-    """Seconds until a member acknowledges a write; all are asked in turn, fifty a second however many they are."""
+def keep_writing(lab: Lab, begun: float, ended: threading.Event) -> tuple[float, float]:
+    """Return the seconds until a member acknowledges a write, and the longest time without one after that.
+
+    The client writes to one member, ten times a second. When a write fails it moves to the next member.
+    """
     client, hosts = lab.client(timeout=0.5), cycle(lab.hosts)
-    while not ended.is_set():
-        with suppress(Exception):  # whatever it is that a member answers: it has not taken the write
-            client.put("/bench-after", "x", next(hosts).name)
-            break
-        time.sleep(0.02)
-    return time.monotonic() - begun
+    connection, acknowledged = client.connect(next(hosts).name), []
+    while not ended.wait(0.1 if acknowledged else 0.02):
+        try:
+            connection.request("POST", "/v3/kv/put", {"key": encode("/bench-after"), "value": encode("x")})
+            acknowledged.append(time.monotonic())
+        except EtcdFailed:
+            connection.close()
+            connection = client.connect(next(hosts).name)
+    connection.close()
+    moments = [*acknowledged, time.monotonic()]
+    return moments[0] - begun, max((later - earlier for earlier, later in pairwise(moments)), default=0.0)
 
 
 def first_change(state: Path, since: float) -> float | None:
@@ -232,7 +246,7 @@ def once(lab: Lab, contender: Callable[[Scene], None], directory: Path, version:
     acknowledged, survivor = lose(lab, version)
     scene, ended, found = Scene(lab, survivor, directory), threading.Event(), []
     begun, at = time.monotonic(), time.time()
-    thread = threading.Thread(target=lambda: found.append(first_write(lab, begun, ended)), daemon=True)
+    thread = threading.Thread(target=lambda: found.append(keep_writing(lab, begun, ended)), daemon=True)
     thread.start()
     try:
         contender(scene)
@@ -241,7 +255,7 @@ def once(lab: Lab, contender: Callable[[Scene], None], directory: Path, version:
         ended.set()
     thread.join()
     lost = len(lab.client().verify(acknowledged, survivor).missing)
-    return Taken(found[0], whole, lost, first_change(scene.state, at), scene.memory)
+    return Taken(found[0][0], whole, lost, first_change(scene.state, at), scene.memory, found[0][1])
 
 
 def measure(
@@ -263,24 +277,27 @@ def measure(
                 ssh_config(lab, path, through)
                 taken[name].append(once(lab, CONTENDERS[name], path, version, lose))
                 last = taken[name][-1]
-                print(f"{number + 1} {name}: writable {last.writable:.1f}, whole {last.whole:.1f}", file=sys.stderr)
+                told = f"writable {last.writable:.1f}, downtime {last.downtime:.1f}, whole {last.whole:.1f}"
+                print(f"{number + 1} {name}: {told}", file=sys.stderr)
     return taken
 
 
 def table(title: str, taken: Mapping[str, Sequence[Taken]]) -> str:
-    """Medians in seconds, with the ranges, and each one's ratio to the first."""
-    base = median(each.whole for each in next(iter(taken.values())))
-    lines = [f"**{title}**", "", "| | first change | writable | whole (range) | whole, as a ratio | MB | writes lost |"]
-    lines.append("|-|-|-|-|-|-|-|")
+    """Medians in seconds, with the ranges, and each one's ratios to the runbook, or else to the first contender."""
+    peer = taken.get("runbook") or next(iter(taken.values()))
+    base, down = median(each.whole for each in peer), median(each.downtime for each in peer)
+    heads = "| | first change | first write | downtime | as a ratio | whole (range) | as a ratio | MB | writes lost |"
+    lines = [f"**{title}**", "", heads, "|-|-|-|-|-|-|-|-|-|"]
     for name, every in taken.items():
-        whole = [each.whole for each in every]
+        whole, downtime = [each.whole for each in every], median(each.downtime for each in every)
         writable, middle = median(each.writable for each in every), median(whole)
         begun = [each.first for each in every if each.first is not None]
         first = f"{median(begun):.2f}" if begun else "–"
         spread = f"{middle:.1f} ({min(whole):.1f} to {max(whole):.1f})"
         memory = f"{max(each.memory for each in every) / 1e6:.0f}" if begun else "–"
         lost = sum(each.lost for each in every)
-        lines.append(f"| {name} | {first} | {writable:.1f} | {spread} | {middle / base:.2f} | {memory} | {lost} |")
+        outage = f"{writable:.1f} | {downtime:.1f} | {downtime / down:.2f}"
+        lines.append(f"| {name} | {first} | {outage} | {spread} | {middle / base:.2f} | {memory} | {lost} |")
     return "\n".join([*lines, ""])
 
 
