@@ -101,7 +101,14 @@ def parse_transaction(result: Result) -> TxnResult:
     return TxnResult(bool(document.get("succeeded")), keys)
 
 
-def created_at(path: str) -> Probe[int]:
-    """Read when a file was created, in Unix seconds; 0 if the filesystem does not record it."""
-    script = f"stat -c %W {quote(path)} 2>/dev/null | grep -x '[0-9][0-9]*' || echo 0\n"
-    return Probe(Command("created-at", script, timeout=limits.PEEK), lambda result: whole(result.text.strip()))
+def file_times(path: str) -> Probe[tuple[int, int]]:
+    """Read when a file was created and last written, in Unix seconds. A time that is not recorded is 0."""
+    script = "".join(
+        f"stat -c {each} {quote(path)} 2>/dev/null | grep -xE '[0-9]+' || echo 0\n" for each in ("%W", "%Y")
+    )
+
+    def parse(result: Result) -> tuple[int, int]:
+        created, written = map(whole, result.text.split())
+        return created, written
+
+    return Probe(Command("file-times", script, timeout=limits.PEEK), parse)

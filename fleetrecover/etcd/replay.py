@@ -52,7 +52,7 @@ def replay(history: History, wal: UnbrokenLog, end: int, applied: Callable[[int]
     entries, index, state = wal.log.entries, history.base.consistent_index, _State(history)
     check_reach(wal, index, end)
     for name in wal.log.segments:
-        data = wal.files.read(name)
+        data = wal.files.read(name)[: wal.log.tail.offset if name == wal.log.tail.segment else None]
         for kind, term, at, start, stop in entries_in(name, data):
             # An entry that a later leader replaced has another term.
             if at == index + 1 <= end and term == entries.term_at(at):

@@ -317,13 +317,17 @@ class HistoryReader:
         segments = [each for each in self._files(node) if wal.parse_name(posixpath.basename(each.path))]
         segments = sorted(segments, key=lambda each: each.path)[-bounds.LOG_SEGMENTS :]
         self.events.note(_("copying the WAL of {node}", node=node.name))
-        created = NodeReader(node.host, self.transport).read(commands.created_at(segments[0].path)) if segments else 0
+        reader = NodeReader(node.host, self.transport)
+        created = reader.read(commands.file_times(segments[0].path))[0] if segments else 0
         (folder := directory / str(self.survey.nodes.index(node))).mkdir()
         sizes: dict[str, int] = {}
         for file in segments:  # oldest first, in the order in which etcd purges them
             copy, most = folder / posixpath.basename(file.path), min(file.size + 16 * bounds.MIB, bounds.SEGMENT)
             try:
-                fetch(node.host, self.transport, file.path, most, "", copy, self.progress)
+                if file is segments[-1]:  # without the zeros that it is preallocated with
+                    copy.write_bytes(reader.read(probes.wal_file(file.path)))
+                else:
+                    fetch(node.host, self.transport, file.path, most, "", copy, self.progress)
                 sizes[copy.name] = copy.stat().st_size
             except FormatError:
                 sizes.clear()  # it has been purged, so the WAL now begins after it

@@ -223,7 +223,7 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
         return Observation(survey, agreed.run if agreed else new_run(survey), plan)
 
     def list_losses(self, seen: Observation[UndeletePlan]) -> Losses:
-        return replace(seen.plan.objects, source=self.means.fleet.cluster, target=self.history.dated(self.revision))
+        return replace(seen.plan.objects, target=self.history.dated(self.revision))
 
     def confirm(self, seen: Observation[UndeletePlan]) -> None:
         self.means.confirm(self.report(seen.plan, "planned"))

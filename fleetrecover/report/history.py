@@ -142,6 +142,7 @@ def print_undelete_plan(out: Console, cluster: str, report: UndeleteReport, *, w
         print_labelled(out, _("Unchanged"), [_("{keys} that the cluster has", keys=counted(plan.existing, "key"))])
     _print_remarks(out, report, whole=whole)
     print_labelled(out, _("Downtime"), [_("none (the cluster stays available)")])
+    print_labelled(out, _("Rollback"), [_("delete the objects again (`undo` does not cover this run)")])
 
 
 def _print_remarks(out: Console, report: UndeleteReport, *, whole: bool) -> None:

@@ -75,6 +75,8 @@ def print_all(out: Console, losses: Losses | None) -> None:
 
 def heading(losses: Document) -> str:
     """Return the title of the full list."""
+    if not losses["source"]:
+        return _("Objects that come back as of {target}", target=losses["target"])
     return _(
         "Objects that change when the data of {target} replaces that of {source}",
         target=losses["target"],

@@ -10,7 +10,7 @@ from datetime import datetime, time, timedelta
 from fleetrecover.errors import UsageError
 from fleetrecover.language import _
 
-_AGE = re.compile(r"(\d{1,6}) ?(s|secs?|seconds?|m|mins?|minutes?|h|hours?|d|days?) ?")
+_AGE = re.compile(r"(\d{1,6}) ?(seconds?|secs?|s|minutes?|mins?|m|hours?|h|days?|d) ?")
 _SECONDS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 
 

@@ -1,0 +1,62 @@
+"""A history in memory, and Kubernetes objects as the API server stores them."""
+
+import io
+import sqlite3
+
+from fleetrecover.etcd import snapshot
+from fleetrecover.etcd.clock import LEASES, RevisionClock, renew_time
+from fleetrecover.etcd.history import History
+from fleetrecover.etcd.protobuf import bytes_field, number_field
+from fleetrecover.etcd.rewind import write_database
+
+
+def stored(uid="", *, terminating=False, controller="", spec=b""):
+    meta = bytes_field(5, uid.encode()) + (bytes_field(9, number_field(1, 1)) if terminating else b"")
+    meta += bytes_field(13, bytes_field(4, controller.encode()) + number_field(6, 1)) if controller else b""
+    return b"k8s\0" + bytes_field(2, bytes_field(1, meta) + bytes_field(2, spec))
+
+
+def key_of(name):
+    return (name if name.startswith("/") else f"/registry/{name}").encode()
+
+
+class Story:
+    """Writes a history, a revision for each call. It is also the running cluster at its end."""
+
+    def __init__(self):
+        write_database(empty := io.BytesIO(), {b"key": (), b"meta": ()})
+        self.history = History(sqlite3.connect(":memory:"), io.BytesIO(), snapshot.reader(empty), "")
+
+    def put(self, name, value=None, lease=0, **meta):
+        self.history.put(key_of(name), stored(name, **meta) if value is None else value, lease)
+        self.history.commit()
+        return self.history.last
+
+    def delete(self, *names):
+        for name in names:
+            self.history.delete(key_of(name))
+        self.history.commit()
+        return self.history.last
+
+    def tick(self, seconds):
+        return self.put("leases/kube-system/scheduler", spec=bytes_field(4, number_field(1, seconds)))
+
+    def delete_namespace(self, name, *contents):
+        began = self.put(f"namespaces/{name}", terminating=True)
+        for each in (*contents, f"namespaces/{name}"):
+            self.delete(each)
+        return began
+
+    @property
+    def clock(self):
+        writes = self.history.writes(LEASES)
+        return RevisionClock(((each.revision, renew_time(each.key, self.history.value(each))) for each in writes), 1e9)
+
+    def existing(self, keys):
+        return set(self.values(keys))
+
+    def values(self, keys):
+        return {key: self.history.value(found) for key in keys if (found := self.history.get(key))}
+
+    def keys_under(self, prefix):
+        return [each.key for each in self.history.under(prefix)]
