@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from fleetrecover import bounds, limits
 from fleetrecover.commands.base import Probe
+from fleetrecover.commands.shell import quote
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 
@@ -150,3 +151,52 @@ def _readiness(values: dict[str, str]) -> tuple[bool | None, str]:
     if status == 200:
         return True, ""
     return False if status >= 500 else None, f"/readyz returned HTTP {status}"
+
+
+# The API server may be down with etcd, so its definition counts too. `cp` reads from a stopped container, and needs no root.
+# The file is YAML or JSON, where a provider comes before its keys. Only the names leave the host.
+_KEYS = r"""@FIND@
+option() { tr -d "\"',\r" | sed -n -e 's/^[^#]*--encryption-provider-config=\([^] ]*\).*/\1/p' \
+  -e '/--encryption-provider-config$/{n;s/^[- ]*//;p;}' | tail -n 1; }
+server=$(host_process kube-apiserver)
+if words=$(@CLI@ inspect --type container -f '{{range .Args}}{{println .}}{{end}}' kube-apiserver 2>/dev/null); then
+  file=$(echo "$words" | option)
+  show() { @CLI@ cp -L "kube-apiserver:$file" - | tar -xOf -; }
+elif [ -n "$server" ]; then
+  file=$(tr '\0' '\n' <"$server/cmdline" | option)
+  show() { cat "$server/root$file"; }
+elif [ -r @MANIFEST@ ]; then
+  file=$(option <@MANIFEST@)
+  show() { cat "$file"; }
+else
+  exit 0
+fi
+echo "file=$file"
+[ -n "$file" ] || exit 0
+text=$(show 2>/dev/null) && [ -n "$text" ] || { echo unreadable=1; exit 0; }
+printf '%s\n' "$text" | sed 's/^ *#.*//; s/ #.*//' | tr -d "\"'\r" | tr ',{}[]' '\n\n\n\n\n' | awk '
+  { sub(/^[- \t]*/, ""); word = $0; sub(/ *:.*/, "", word) }
+  word ~ /^(aescbc|aesgcm|secretbox|kms)$/ { provider = word }
+  word == "name" && provider { sub(/^name *: */, ""); sub(/ *$/, ""); print "key=" provider ":" $0 }'
+"""
+
+
+@dataclass(frozen=True)
+class EncryptionKeys:
+    """An API server's --encryption-provider-config, and its keys as `PROVIDER:NAME`; None if the file is unreadable."""
+
+    file: str
+    names: frozenset[str] | None
+
+
+def encryption_keys(cli: str) -> Probe[EncryptionKeys | None]:
+    """Read the names of the API server's encryption keys, whether it runs or not. None if the host has no API server."""
+    script = _KEYS.replace("@FIND@", FIND_PROCESS).replace("@MANIFEST@", MANIFEST).replace("@CLI@", quote(cli))
+
+    def parse(result: Result) -> EncryptionKeys | None:
+        pairs = [line.partition("=")[::2] for line in result.text.splitlines()]
+        values, names = dict(pairs), frozenset(value for key, value in pairs if key == "key")
+        return EncryptionKeys(values["file"], None if "unreadable" in values else names) if "file" in values else None
+
+    shown = "read the key names in the API server's --encryption-provider-config"
+    return Probe(Command("encryption-keys", script, timeout=limits.LISTING, shown=shown, most=bounds.API_SERVER), parse)

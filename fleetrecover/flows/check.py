@@ -56,7 +56,7 @@ def observe(fleet: Fleet, transport: Transport, survey: Survey, conclusion: Conc
     bare = Observed(survey, conclusion)
     there = reachable(fleet, survey)
     images = _images(there, transport, survey, wanted_images(bare))
-    snapshots, problem = _snapshots(there, transport) if there.hosts else ((), _("no host was reached"))
+    snapshots, problem = _snapshots(there, transport, survey) if there.hosts else ((), _("no host was reached"))
     return Observed(survey, conclusion, images, snapshots, problem)
 
 
@@ -76,10 +76,10 @@ def _images(
     return {name: images for name, images in found.items() if not isinstance(images, RemoteError)}
 
 
-def _snapshots(fleet: Fleet, transport: Transport) -> tuple[tuple[SnapshotSeen, ...], str]:
+def _snapshots(fleet: Fleet, transport: Transport, survey: Survey) -> tuple[tuple[SnapshotSeen, ...], str]:
     """Return each host's latest snapshot and schedule problem, and the reason if no snapshot could be listed."""
     try:
-        found = list_snapshots(fleet, transport, newest=NEWEST)
+        found = list_snapshots(fleet, transport, survey=survey, newest=NEWEST, losses=False)
         late = {row.node: row.problem for row in schedule.status(fleet, transport) if row.status is not None}
     except FleetRecoverError as error:
         return (), error.message
@@ -91,8 +91,8 @@ def _snapshots(fleet: Fleet, transport: Transport) -> tuple[tuple[SnapshotSeen, 
 
 
 def _newest(catalogue: Catalogue) -> dict[str, SnapshotSeen]:
-    """Return the latest snapshot of each host and of the bucket."""
-    files = [file for row in catalogue.rows for file in row.files]
+    """Return this cluster's latest snapshot on each host and in the bucket."""
+    files = [file for row in catalogue.rows for file in row.files if not file.foreign]
     files.sort(key=lambda file: file.time)
     whole = SnapshotState.WHOLE
     return {f.where: SnapshotSeen(f.where, f.name, f.time.timestamp(), f.state is whole) for f in files}

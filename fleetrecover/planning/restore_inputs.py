@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.members import ClusterMember, host_of_url
 from fleetrecover.cluster.runs import ActiveRun as RunUnderWay
+from fleetrecover.commands.kubernetes import EncryptionKeys
 from fleetrecover.commands.restore import RestoreState, RestoreTool
 from fleetrecover.etcd.membership import Member
-from fleetrecover.facts import RESTORE, Definition, NodeFacts, Survey
+from fleetrecover.facts import RESTORE, Definition, LiveMember, NodeFacts, Survey
 from fleetrecover.steps import SendSnapshot, Stage, Step
 
 KIND = RESTORE
@@ -67,6 +68,11 @@ class RestoreInputs:
     other_cluster: bool = False
     definitions: Mapping[str, tuple[Definition, tuple[str, ...]]] = field(default_factory=dict)
     """If no host has an etcd: each target's new definition, and the values that were replaced in it."""
+    api_keys: Mapping[str, EncryptionKeys] = field(default_factory=dict)
+    """The encryption keys of each host that has an API server."""
+    zip_keys: frozenset[str] = frozenset()
+    """The snapshot's encryption keys that RKE's state file in its zip has."""
+    accept_missing_keys: bool = False
 
 
 @dataclass(frozen=True)
@@ -88,6 +94,7 @@ class RestorePlan:
     notes: tuple[str, ...] = ()
     resumed: bool = False
     lost_objects: Losses | None = None  # set for the prompt only
+    dropped: tuple[str, ...] = ()  # the members that have no host in the inventory, and will be members no more
 
     @property
     def steps(self) -> tuple[Step, ...]:
@@ -108,17 +115,20 @@ def is_from_other_cluster(survey: Survey, situation: RestoreInputs) -> bool:
     """Return whether no member id or peer address in the snapshot is known here. False if the snapshot lists no members."""
     if situation.definitions and not any(node.has_member for node in survey.nodes):
         return False  # Empty hosts belong to no cluster, and a restore replaces nothing on them.
-    ids = {seat.id for seat in situation.seats}
-    places = {host_of_url(url) for seat in situation.seats for url in seat.peer_urls}
+    return are_strangers(survey, situation.chosen.members, situation.seats)
+
+
+def are_strangers(survey: Survey, members: Sequence[Member], seats: Sequence[ClusterMember] = ()) -> bool:
+    """Return whether a snapshot has members, and the hosts know none of their ids and peer addresses."""
+    known: list[Member | ClusterMember | LiveMember] = list(seats)
+    places = set()
     for node in survey.nodes:
+        known += [*(node.members or ()), *(node.db.members if node.db is not None else ())]
         places |= {node.host.address, node.host.etcd_address or ""}
-        for container in node.containers:
-            places |= {host_of_url(url) for url in container.peer_urls}
-        if node.db is not None:
-            ids |= {member.id for member in node.db.members}
-    members = situation.chosen.members
+        places |= {host_of_url(url) for container in node.containers for url in container.peer_urls}
+    places |= {host_of_url(url) for member in known for url in member.peer_urls}
     urls = {host_of_url(url) for member in members for url in member.peer_urls}
-    return bool(members) and not ids & {member.id for member in members} and not (places - {""}) & urls
+    return bool(members) and not {m.id for m in known} & {m.id for m in members} and not (places - {""}) & urls
 
 
 def under_way(situation: RestoreInputs) -> bool:

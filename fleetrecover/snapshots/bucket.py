@@ -6,6 +6,7 @@ sources (instance metadata, container endpoints, SSO, external programs) are nev
 
 from __future__ import annotations
 
+import base64
 import hashlib
 import os
 import posixpath
@@ -22,8 +23,11 @@ from typing import Any
 from fleetrecover import bounds, limits
 from fleetrecover.commands.schedule import sidecar_path
 from fleetrecover.errors import InputError
+from fleetrecover.etcd.membership import Member
+from fleetrecover.facts import Survey
 from fleetrecover.language import _, formatted
 from fleetrecover.model import Fleet, ReportingTransport, S3Settings, Transport
+from fleetrecover.planning.restore_inputs import are_strangers
 from fleetrecover.snapshots.archive import MAX_SIZE
 from fleetrecover.snapshots.catalogue import S3, SnapshotCopy, SnapshotState
 from fleetrecover.snapshots.store import StoreError, inspected, is_snapshot_name, obtain_copy
@@ -33,6 +37,8 @@ DOWNLOADS = 3
 """A listing downloads and verifies this many of the latest objects. The others are verified when they are restored."""
 PART = 16 * bounds.MIB
 """Bytes in one part of an upload. S3 allows 10,000 parts of at least 5 MiB, so this is enough for any etcd database."""
+_SEARCHED = 200
+"""How many of the latest objects are searched for one cluster's, by their metadata."""
 _KEYS = _("check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the AWS_PROFILE section of ~/.aws/credentials")
 _SETTINGS = _("check [snapshots.s3] in the inventory")
 _ERRORS = {
@@ -68,6 +74,29 @@ class BucketStore:
         found = self._objects()[:newest]
         return [*(inspected(self, file) for file in found[: self.downloads]), *found[self.downloads :]]
 
+    def latest_of(self, survey: Survey, newest: int) -> list[SnapshotCopy]:
+        """Inspect the latest objects until `newest` are the surveyed cluster's. Other clusters may share the folder.
+
+        An upload whose metadata names strangers is not downloaded.
+        """
+        found: list[SnapshotCopy] = []
+        own = downloaded = 0
+        for file in self._objects()[:_SEARCHED]:
+            if own == newest or downloaded == self.downloads:
+                break
+            peers = (self._head(file.path) or {}).get("fleetrecover-peers", "").split()
+            if are_strangers(survey, named := tuple(Member(0, peer_urls=(url,)) for url in peers)):
+                found.append(replace(file, members=named))
+                continue
+            found.append(inspected(self, file))
+            own, downloaded = own + (not are_strangers(survey, found[-1].members)), downloaded + 1
+        return found
+
+    def named(self, name: str) -> SnapshotCopy | None:
+        """Return the object of that name, not yet inspected; None if there is none."""
+        url = f"{self.name}/{self._prefix}{name}"
+        return None if self._head(url) is None else SnapshotCopy(None, url, name, 0, 0, SnapshotState.NOT_READ)
+
     def fetch(self, file: SnapshotCopy, target: Path) -> Path:
         """See SnapshotStore."""
         room = min(MAX_SIZE, shutil.disk_usage(target.parent).free)
@@ -88,9 +117,11 @@ class BucketStore:
         return b"".join(chunks)
 
     def put(self, source: Path, sha256: str) -> str:
-        """See SnapshotStore. An existing object is never replaced, and the new one is read back."""
+        """See SnapshotStore. The object is read back. An existing one is never replaced, and must have these bytes."""
         url, size, sent = f"{self.name}/{self._prefix}{source.name}", source.stat().st_size, 0
         if self._head(url) is not None:
+            if self._sha256(url) == sha256:
+                return url
             raise StoreError(_("{url} already exists", url=url), hint=_("save the snapshot under another name"))
 
         def count(more: int) -> None:
@@ -112,9 +143,7 @@ class BucketStore:
             self._client.upload_fileobj(
                 file, self.settings.bucket, self._key(url), {"Metadata": dict(self.metadata)}, count, config
             )
-        digest = hashlib.sha256()
-        self._download(url, digest.update, MAX_SIZE)
-        if digest.hexdigest() != sha256:
+        if self._sha256(url) != sha256:
             self._delete(url)
             raise StoreError(_("{url} did not read back as it was written, and was deleted", url=url))
         return url
@@ -124,8 +153,11 @@ class BucketStore:
         for file in files:
             self._delete(file.path)
 
-    def written_for(self, cluster: str) -> list[SnapshotCopy]:
-        """Return the objects that `snapshot save` uploaded for a cluster, as their metadata describes them."""
+    def written_for(self, cluster: str, cluster_id: int | None = None) -> list[SnapshotCopy]:
+        """Return the objects that `snapshot save` uploaded for a cluster, as their metadata describes them.
+
+        Many inventories have the same name, so the id must match too. Earlier releases stored none.
+        """
         objects = [file for file in self._objects() if file.name.endswith(".zip")]
         with ThreadPoolExecutor(8) as pool:
             heads = list(pool.map(lambda file: self._head(file.path) or {}, objects))
@@ -135,6 +167,7 @@ class BucketStore:
             )
             for file, head in zip(objects, heads, strict=True)
             if head.get("fleetrecover-cluster") == cluster
+            and head.get("fleetrecover-cluster-id") == (None if cluster_id is None else f"{cluster_id:x}")
             and (revision := head.get("fleetrecover-revision", "")).isdecimal()
         ]
 
@@ -169,6 +202,11 @@ class BucketStore:
                     return None
                 raise
         return {name.lower(): value for name, value in answer.get("Metadata", {}).items()}
+
+    def _sha256(self, url: str) -> str:
+        digest = hashlib.sha256()
+        self._download(url, digest.update, MAX_SIZE)
+        return digest.hexdigest()
 
     def _delete(self, url: str) -> None:
         with self._errors(url):
@@ -274,14 +312,30 @@ def _connect(settings: S3Settings) -> Any:
     )
     session = boto3.Session(keys.access_key, keys.secret_key, keys.token, settings.region)
     verify = str(settings.ca_file) if settings.ca_file else None
-    return session.client(
+    client = session.client(
         "s3", session.region_name or "us-east-1", endpoint_url=settings.url, verify=verify, config=config
     )
+    for operation in ("PutObject", "UploadPart"):
+        client.meta.events.register(f"before-sign.s3.{operation}", _add_md5)
+    return client
 
 
-def upload_metadata(cluster: str, content: Content) -> dict[str, str]:
-    """Return the metadata by which `written_for` recognises an upload."""
+def _add_md5(request: Any, **_others: object) -> None:
+    """Send Content-MD5, which every S3 server accepts. A bucket with Object Lock rejects an upload without a checksum."""
+    body, digest = request.body, hashlib.md5(usedforsecurity=False)
+    start = body.tell()
+    while chunk := body.read(bounds.MIB):
+        digest.update(chunk)
+    body.seek(start)
+    del request.headers["Content-MD5"]  # a request can be signed again
+    request.headers["Content-MD5"] = base64.b64encode(digest.digest()).decode()
+
+
+def upload_metadata(cluster: str, content: Content, cluster_id: int | None = None) -> dict[str, str]:
+    """Return the metadata by which `written_for` and `latest_of` recognise an upload."""
     return {
+        **({} if cluster_id is None else {"fleetrecover-cluster-id": f"{cluster_id:x}"}),
+        "fleetrecover-peers": " ".join(url for member in content.members for url in member.peer_urls[:1]),
         "fleetrecover-cluster": cluster,
         "fleetrecover-revision": str(content.revision),
         "fleetrecover-sha256": content.identity,

@@ -15,6 +15,7 @@ from fleetrecover.cluster.bumps import without_bumps
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import Rerun, suggest
 from fleetrecover.errors import InputError, Refused
+from fleetrecover.etcd.membership import Member
 from fleetrecover.language import N_, _, joined
 from fleetrecover.snapshots.archive import ArchiveKind, base_name
 
@@ -46,7 +47,8 @@ class SnapshotState(StrEnum):
 class SnapshotCopy:
     """One file. `node` is None for the local directory, `mtime` is in seconds since the epoch, and `size` in bytes.
 
-    `identity` is the SHA-256 of the database without its checksum, or "" if it could not be read.
+    `identity` is the SHA-256 of the database without its checksum, or "" if it could not be read. `foreign` means that
+    its `members` are another cluster's.
     """
 
     node: str | None
@@ -65,6 +67,8 @@ class SnapshotCopy:
     auth: bool = False
     reason: str = ""
     notes: tuple[str, ...] = ()
+    members: tuple[Member, ...] = ()
+    foreign: bool = False
 
     @property
     def where(self) -> str:
@@ -122,6 +126,11 @@ class SnapshotRow:
     def state(self) -> SnapshotState:
         """Whether it can be restored."""
         return self.first.state
+
+    @property
+    def foreign(self) -> bool:
+        """Whether it is another cluster's. Such a snapshot is listed, but never counted, advised or pruned."""
+        return self.first.foreign
 
 
 @dataclass(frozen=True)
@@ -198,14 +207,14 @@ def make_catalogue(
         groups.setdefault(key, []).append(file)
     age = by_age(now or datetime.max.replace(tzinfo=UTC) - AHEAD)
     rows = sorted((SnapshotRow(tuple(group)) for group in groups.values()), key=age, reverse=True)
-    newest = next((row for row in rows if row.state is SnapshotState.WHOLE), None)
+    newest = next((row for row in rows if row.state is SnapshotState.WHOLE and not row.foreign), None)
     done = tuple(SnapshotRow(row.files, row is newest, loss(row, best)) for row in rows)
     return Catalogue(done, best, tuple(problems))
 
 
 def loss(row: SnapshotRow, best: LatestData | None) -> RestoreLoss | None:
     """Return what restoring a row would lose compared with the best survivor. It is negative if the snapshot is ahead."""
-    if best is None or row.state not in (SnapshotState.WHOLE, SnapshotState.UNCHECKED):
+    if best is None or row.foreign or row.state not in (SnapshotState.WHOLE, SnapshotState.UNCHECKED):
         return None
     revision = row.first.revision
     revisions = None if revision is None or best.revision is None else best.revision - revision
@@ -245,7 +254,7 @@ def select(catalogue: Catalogue, wanted: str) -> SnapshotRow:
             ),
             hint=_("`fleetrecover snapshot list` shows which snapshots are intact"),
         )
-    return max(whole, key=lambda row: (row.first.revision or 0, row.time))
+    return max(whole, key=lambda row: (not row.foreign, row.first.revision or 0, row.time))
 
 
 def _near(catalogue: Catalogue, name: str) -> str:
@@ -268,6 +277,11 @@ def _told(row: SnapshotRow) -> str:
 
 NOTHING_TO_RESTORE = NO_SNAPSHOT.variant(
     N_("no WAL is readable, and there is no intact snapshot either"), "", severity=Severity.ERROR
+)
+
+_ONLY_FOREIGN = NOTHING_TO_RESTORE.variant(
+    N_("no WAL is readable, and no intact snapshot has a member with this cluster's ids or addresses"),
+    N_("`fleetrecover snapshot list` shows the snapshots of other members"),
 )
 
 RESTORE_INSTEAD = FindingType(
@@ -300,12 +314,14 @@ def snapshot_finding(catalogue: Catalogue, *, log_readable: bool) -> Finding | N
 
     `recover` never falls back to a snapshot by itself. The finding gives the numbers and the command to type.
     """
-    whole = [row for row in catalogue.rows if row.state is SnapshotState.WHOLE and row.first.revision is not None]
+    own = [row for row in catalogue.rows if not row.foreign]
+    whole = [row for row in own if row.state is SnapshotState.WHOLE and row.first.revision is not None]
     if not whole:
-        copy = next((row for row in catalogue.rows if row.state is SnapshotState.UNCHECKED), None)
+        copy = next((row for row in own if row.state is SnapshotState.UNCHECKED), None)
         if copy is not None and not log_readable:
             return _RESTORE_COPY.on(None, snapshot=_told(copy), restore=Rerun(("snapshot", "restore", copy.names[0])))
-        return None if log_readable else NOTHING_TO_RESTORE.on(None)
+        nothing = NOTHING_TO_RESTORE if len(own) == len(catalogue.rows) else _ONLY_FOREIGN
+        return None if log_readable else nothing.on(None)
     row = max(whole, key=lambda each: (each.first.revision or 0, each.time))
     restore = suggest("`{restore}` restores it", restore=Rerun(("snapshot", "restore", row.names[0])))
     if not log_readable:

@@ -19,6 +19,7 @@ from fleetrecover.errors import FleetRecoverError, FormatError, InputError, Remo
 from fleetrecover.facts import Survey
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, Transport
+from fleetrecover.planning.restore_inputs import are_strangers
 from fleetrecover.remote import look_at
 from fleetrecover.snapshots.archive import base_name
 from fleetrecover.snapshots.bucket import DOWNLOADS, BucketStore
@@ -47,12 +48,14 @@ def list_snapshots(
     downloads: int = DOWNLOADS,
     only: str = "",
     inspects: bool = True,
+    losses: bool = True,
 ) -> Catalogue:
     """List the snapshots of all nodes and the bucket. A place that fails is recorded in the catalogue's `problems`.
 
-    With `survey`, each row says what a restore would lose; `memory` is that survey's cache. With `newest`, only that
-    many of each node's latest files are inspected. Of the bucket's, at most `downloads` are. `only` selects one
-    file name on the nodes. Without `inspects`, no file on the nodes is opened.
+    With `survey`, other clusters' snapshots are marked, and with `losses` each row says what a restore would lose.
+    `memory` is that survey's cache. With `newest`, only that many of each node's latest files are inspected. Of the
+    bucket's, at most `downloads` are. `only` selects one file name on the nodes. Without `inspects`, no file
+    on the nodes is opened.
     """
     reads, contents = memory or ReadCache(), ContentCache()
 
@@ -76,13 +79,17 @@ def list_snapshots(
     if fleet.s3 is not None:
         bucket = BucketStore(fleet.s3, progress, transport, downloads=downloads)
         try:
-            files += bucket.files(newest)
+            files += bucket.files(newest) if survey is None or newest is None else bucket.latest_of(survey, newest)
         except StoreError as error:
             problems.append((bucket.name, error.summary))
     if local is not None:
         files += list_local(local)
+    if survey is not None:
+        # Hosts without an etcd or its data have no identity, and a file on them was put there to be restored.
+        empty = not any(node.has_member or node.containers for node in survey.nodes)
+        files = [replace(f, foreign=are_strangers(survey, f.members) and (f.in_bucket or not empty)) for f in files]
     # With `newest` and no snapshots, there is nothing to compare the latest data with.
-    best = best_of(survey, transport) if survey is not None and (files or newest is None) else None
+    best = best_of(survey, transport) if survey is not None and losses and (files or newest is None) else None
     return make_catalogue(files, best, problems, time_there(survey) if survey is not None else None)
 
 

@@ -57,11 +57,11 @@ def superfluous(
 ) -> Pruning:
     """Select the intact snapshots that are beyond the `keep` latest points in time and older than `keep_for` seconds.
 
-    Damaged snapshots and the latest point are always kept. So is a snapshot ahead of the live `revision`: the cluster
-    was then wiped or rolled back, and the snapshot may be the only copy of that data. For `period`, see
+    Damaged snapshots, other clusters' and the latest point are always kept. So is a snapshot ahead of the live `revision`:
+    the cluster was then wiped or rolled back, and the snapshot may be the only copy of that data. For `period`, see
     `points_in_time`.
     """
-    whole = [row for row in catalogue.rows if row.state is SnapshotState.WHOLE]
+    whole = [row for row in catalogue.rows if row.state is SnapshotState.WHOLE and not row.foreign]
     old = now - timedelta(seconds=keep_for)
     # max(1, keep): the latest point in time is never deleted.
     beyond = [row for point in points_in_time(whole, period, now)[max(1, keep) :] for row in point]
@@ -128,7 +128,7 @@ def plan(fleet: Fleet, transport: Transport, keep: int, keep_for: int, progress:
             )
         )
     refuse_without_snapshots(fleet, transport)
-    found = list_snapshots(replace(fleet, s3=None), transport, progress=progress)
+    found = list_snapshots(replace(fleet, s3=None), transport, survey=survey, progress=progress, losses=False)
     # With an incomplete listing, retention could delete a snapshot that should be kept.
     if found.problems:
         told = joined("; ", (formatted("{}: {}", name, why) for name, why in found.problems))
@@ -138,22 +138,27 @@ def plan(fleet: Fleet, transport: Transport, keep: int, keep_for: int, progress:
     nodes = superfluous(found, keep, keep_for, time_there(survey), max([*every, 0]) or PERIOD, revision)
     if fleet.s3 is None:
         return nodes
-    more = superfluous_in_bucket(
-        BucketStore(fleet.s3, progress, transport), fleet.cluster, keep, keep_for, time_there(survey), revision
-    )
+    bucket, cluster_id = BucketStore(fleet.s3, progress, transport), survey.serving[0].cluster_id
+    more = superfluous_in_bucket(bucket, fleet.cluster, keep, keep_for, time_there(survey), revision, cluster_id)
     return Pruning(
         nodes.rows + more.rows, nodes.kept + more.kept, nodes.by_hand + more.by_hand, nodes.ahead + more.ahead
     )
 
 
 def superfluous_in_bucket(
-    bucket: BucketStore, cluster: str, keep: int, keep_for: int, now: datetime, revision: int
+    bucket: BucketStore,
+    cluster: str,
+    keep: int,
+    keep_for: int,
+    now: datetime,
+    revision: int,
+    cluster_id: int | None = None,
 ) -> Pruning:
     """Apply the retention to our own uploads for this cluster. Raises Refused if the latest of them is damaged.
 
     They are counted apart from the nodes' files, or frequent snapshots on the nodes would displace every off-site copy.
     """
-    ours = make_catalogue(bucket.written_for(cluster), now=now)
+    ours = make_catalogue(bucket.written_for(cluster, cluster_id), now=now)
     pruning = superfluous(ours, keep, keep_for, now, revision=revision)
     if ours.newest is not None and (pruning.rows or pruning.by_hand):
         latest = inspected(bucket, ours.newest.first)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -26,10 +27,11 @@ from fleetrecover.errors import (
     RemoteError,
     StoppedPartWay,
 )
-from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.facts import EtcdStatus, NodeFacts, Survey
 from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Fleet, Host, Transport
-from fleetrecover.remote import fan_out
+from fleetrecover.planning.restore_inputs import are_strangers
+from fleetrecover.remote import fan_out, look_at
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots import archive, definitions
 from fleetrecover.snapshots.bucket import BucketStore, upload_metadata
@@ -103,7 +105,10 @@ def save(
     fetch_to: Path | None = None,
     progress: Progress = silent,
 ) -> SavedSnapshot:
-    """Take a snapshot now. Raises Refused before anything is written, and StoppedPartWay if no node received it."""
+    """Take a snapshot now, or finish storing the one of that name.
+
+    Raises Refused before anything is written, and StoppedPartWay if no node received it.
+    """
     bare = archive.check_name(name or default_name())
     if fetch_to is not None and not fetch_to.is_dir():
         raise InputError(_("--fetch {fetch_to}: there is no such directory", fetch_to=fetch_to))
@@ -117,35 +122,81 @@ def save(
         )
     with scratch() as directory:
         raw, plain, packed = directory / "raw", directory / "db", directory / f"{bare}.zip"
-        take(fleet, transport, node, bare, raw, progress)
-        content = look_inside(raw, bare, plain)
-        if content.state is not SnapshotState.WHOLE:
-            raise CommandFailed(
-                node.name, _("the snapshot that etcdctl wrote is {state}", state=content.state.value), exit_code=0
+        if name and (place_of := _begun(survey, transport, packed, progress)):
+            events.note(
+                _("{name} was saved before: copying it from {place} to the other places", name=bare, place=place_of)
             )
-        with raw.open("rb") as source, packed.open("wb") as sink:
-            archive.pack(source, sink, bare, content.size, comment=recorded_members(survey, events))
-        check_packed(packed, content, plain)
+            source, content = place_of, look_inside(packed, packed.name, plain)
+            if content.state is not SnapshotState.WHOLE or are_strangers(survey, content.members):
+                raise _name_taken(packed.name)
+        else:
+            take(fleet, transport, node, bare, raw, progress)
+            source, content = node.name, look_inside(raw, bare, plain)
+            if content.state is not SnapshotState.WHOLE:
+                raise CommandFailed(
+                    node.name, _("the snapshot that etcdctl wrote is {state}", state=content.state.value), exit_code=0
+                )
+            with raw.open("rb") as database, packed.open("wb") as sink:
+                archive.pack(database, sink, bare, content.size, comment=recorded_members(survey, events))
+            check_packed(packed, content, plain)
         size, digest = packed.stat().st_size, sha256_of(packed)
         fetched = Path(LocalStore(fetch_to).put(packed, digest)) if fetch_to is not None else None
-        uploaded, upload_error = upload(fleet, transport, packed, digest, content, progress)
+        uploaded, upload_error = upload(fleet, transport, packed, digest, content, progress, node.status)
+        if uploaded:
+            events.note(_("uploaded to {url}", url=uploaded))  # said now, because the next step can fail
         placed = place(fleet, transport, survey, packed, digest, progress)
         path = posixpath.join(fleet.etcd.snapshots, packed.name)
     return SavedSnapshot(
-        bare, node.name, node.healthy, content, size, digest, placed, fetched, path, uploaded, upload_error
+        bare, source, node.healthy, content, size, digest, placed, fetched, path, uploaded, upload_error
+    )
+
+
+def _begun(survey: Survey, transport: Transport, packed: Path, progress: Progress) -> str:
+    """If an earlier save left `packed`'s name in only some places, download that file and return where it was.
+
+    Raises Refused if every place has the name: a script that reuses it must not take an old snapshot for a new one.
+    """
+    fleet = survey.fleet
+    hosts = [node.host for node in survey.nodes if node.reachable]
+    probe = commands.file_size(path := posixpath.join(fleet.etcd.snapshots, packed.name))
+    sizes = look_at(hosts, lambda host: NodeReader(host, transport).read(probe))
+    having = [(host, size) for host in hosts if isinstance(size := sizes[host.name], int) and size]
+    bucket, uploaded = BucketStore(fleet.s3, progress, transport) if fleet.s3 else None, None
+    with suppress(StoreError):  # the upload reports it
+        uploaded = bucket.named(packed.name) if bucket else None
+    if len(having) == len(hosts) and (bucket is None or uploaded is not None):
+        raise _name_taken(packed.name)
+    if having:
+        fetch(having[0][0], transport, path, having[0][1], "", packed, progress)
+        return having[0][0].name
+    if bucket is not None and uploaded is not None:
+        bucket.fetch(uploaded, packed)
+        return bucket.name
+    return ""
+
+
+def _name_taken(name: str) -> Refused:
+    return Refused(
+        _("a snapshot named {name} already exists; nothing was changed", name=name),
+        hint=_("save the snapshot under another name"),
     )
 
 
 def upload(
-    fleet: Fleet, transport: Transport, packed: Path, sha256: str, content: Content, progress: Progress
+    fleet: Fleet,
+    transport: Transport,
+    packed: Path,
+    sha256: str,
+    content: Content,
+    progress: Progress,
+    status: EtcdStatus | None = None,
 ) -> tuple[str, str]:
     """Upload the zip if the inventory has a bucket. Return its URL and the error, which must not keep it from the nodes."""
     if fleet.s3 is None:
         return "", ""
     try:
-        return BucketStore(fleet.s3, progress, transport, upload_metadata(fleet.cluster, content)).put(
-            packed, sha256
-        ), ""
+        metadata = upload_metadata(fleet.cluster, content, status.cluster_id if status else None)
+        return BucketStore(fleet.s3, progress, transport, metadata).put(packed, sha256), ""
     except StoreError as error:
         return "", error.summary
 

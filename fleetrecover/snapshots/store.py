@@ -338,5 +338,6 @@ class HostStore:
             db.cluster_version,
             db.auth_enabled,
             reasons.get(state, ""),
+            members=db.members,
         )
         return with_content(row, content)

@@ -152,6 +152,7 @@ def with_content(found: SnapshotCopy, content: Content) -> SnapshotCopy:
         auth=content.auth,
         reason=content.reason,
         notes=content.notes,
+        members=content.members,
     )
 
 

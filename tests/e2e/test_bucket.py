@@ -7,7 +7,7 @@ import zipfile
 import pytest
 
 from fleetrecover.lab import rke
-from tests.e2e.snapshots import content, empty_hosts, restored, saved
+from tests.e2e.snapshots import DIRECTORY, content, empty_hosts, restored, saved
 from tests.e2e.tool import Tool
 from tests.schemas import check
 from tests.snapshots.files import rke_state, zip_of
@@ -82,3 +82,9 @@ def test_list_check_and_prune_see_the_bucket_and_report_a_wrong_key(fleet, serve
     assert lab.shell("etcd1", "ls /opt/rke/etcd-snapshots").split() == ["third.zip"]
     assert tool.run("snapshot", "list").code == 3
     assert "the secret key is wrong" in tool.run("check", "--json").out
+
+    monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", server.secret)
+    lab.client().put("/later", "x")
+    assert saved(tool, "third")["revision"] == failed.document["revision"], "the same command finishes that save"
+    assert (server.folder / "third.zip").read_bytes() == lab.host("etcd2").path(f"{DIRECTORY}/third.zip").read_bytes()
+    assert tool.run("snapshot", "save", "third").code == 20, "it must not pass for a new snapshot"

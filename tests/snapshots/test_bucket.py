@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import hashlib
 import os
 import sys
@@ -12,14 +13,15 @@ from datetime import UTC, datetime
 import pytest
 
 from fleetrecover.errors import InputError, Refused
-from fleetrecover.model import Fleet
+from fleetrecover.model import Fleet, Host
 from fleetrecover.snapshots.bucket import PART, BucketStore, obtain_url, upload_metadata
-from fleetrecover.snapshots.catalogue import SnapshotState, select
+from fleetrecover.snapshots.catalogue import SnapshotState, select, snapshot_finding
 from fleetrecover.snapshots.listing import bucket_problem, list_snapshots
 from fleetrecover.snapshots.prune import superfluous_in_bucket
 from fleetrecover.snapshots.store import StoreError, obtain
 from fleetrecover.snapshots.transfer import look_inside, sha256_of, silent
 from tests.fakes.local import LocalTransport
+from tests.fakes.surveys import node, survey
 from tests.snapshots.files import rke_zip, snapshot
 from tests.snapshots.s3 import cutting, serving
 
@@ -36,12 +38,12 @@ def fleet_of(settings):
     return Fleet("prod", (), s3=settings)
 
 
-def upload(server, tmp_path, day, cluster="prod"):
+def upload(server, tmp_path, day, cluster="prod", cluster_id=None):
     """Upload a snapshot as `snapshot save` does. Its revision grows with the day."""
     name = f"rke_etcd_snapshot_2020-01-{day:02}T00:00:00Z"
     path = tmp_path / f"{name}.zip"
     path.write_bytes(rke_zip(name, snapshot(day)))
-    metadata = upload_metadata(cluster, look_inside(path, path.name, tmp_path / "db"))
+    metadata = upload_metadata(cluster, look_inside(path, path.name, tmp_path / "db"), cluster_id)
     return BucketStore(server.settings, metadata=metadata).put(path, sha256_of(path))
 
 
@@ -202,3 +204,36 @@ def test_prune_removes_nothing_if_the_latest_upload_is_damaged(server, tmp_path)
     (server.folder / latest.rpartition("/")[2]).write_bytes(b"rot")
     with pytest.raises(Refused, match="the latest upload"):
         superfluous_in_bucket(BucketStore(server.settings), "prod", 1, 0, datetime.now(UTC), revision=10**6)
+
+
+def test_prune_tells_clusters_of_one_name_apart_and_keeps_uploads_without_an_id(server, tmp_path):
+    urls = [upload(server, tmp_path, day, cluster_id=of) for day, of in enumerate((None, 8, 7, 8, 7), start=1)]
+    pruning = superfluous_in_bucket(BucketStore(server.settings), "prod", 1, 0, datetime.now(UTC), 10**6, 7)
+    assert [row.first.path for row in pruning.rows] == [urls[2]]
+
+
+def test_another_clusters_uploads_are_neither_advised_nor_hide_ours(server, tmp_path):
+    """The test snapshots have one member, at http://1:2380."""
+    here = survey(node(1))
+    fleet, at_1 = fleet_of(server.settings), survey(replace(node(1), host=Host("etcd1", "1")))
+    ours = upload(server, tmp_path, 1)
+    listed = list_snapshots(fleet, LocalTransport(), survey=here, newest=2)
+    assert (listed.newest, [row.foreign for row in listed.rows]) == (None, [True])
+    assert "snapshot restore" not in snapshot_finding(listed, log_readable=False).advice
+    for day in range(2, 7):
+        theirs = tmp_path / f"rke_etcd_snapshot_2020-01-{day:02}T00:00:00Z.zip"
+        theirs.write_bytes(b"never downloaded")
+        BucketStore(server.settings, metadata={"fleetrecover-peers": "https://2:2380"}).put(theirs, sha256_of(theirs))
+    assert list_snapshots(fleet, LocalTransport(), survey=at_1, newest=2).newest.first.path == ours
+
+
+@pytest.mark.parametrize("size", [1000, 2 * PART])
+def test_every_upload_has_the_checksum_that_object_lock_requires(server, tmp_path, size):
+    path, store, sent = random_file(tmp_path, size), BucketStore(server.settings), []
+    store._client.meta.events.register("before-send.s3", lambda request, **_: sent.append(request))
+    store.put(path, sha256_of(path))
+    data = path.read_bytes()
+    assert [base64.b64decode(request.headers["Content-MD5"]) for request in sent if request.method == "PUT"] == [
+        hashlib.md5(data[at : at + PART]).digest() for at in range(0, size, PART)
+    ]
+    assert store.put(path, sha256_of(path)).endswith("big.zip"), "the same bytes again finish a save"
