@@ -30,6 +30,8 @@ from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 
 MANIFESTS = "/etc/kubernetes/manifests"
+CLI = "ctr"
+"""Stands for this runtime where a command takes a container CLI."""
 KUBELET = "kubelet-to-start"
 CRIO = "CRI-O"
 """The name of that runtime in a listing."""
@@ -467,6 +469,75 @@ def run(
         timeout=limits.RUN,
         undo=_("the container is removed"),
         shown=shown,
+    )
+
+
+def run_once(image: str, words: Sequence[str], mount: tuple[str, str] | None = None) -> str:
+    """Return a command that runs a program of the image to its end, without a network. `mount` is (source, target).
+
+    The container that writes to a mount has a fixed name, so that one from an interrupted attempt is stopped first.
+    """
+    ctr, name = "ctr --namespace k8s.io", "fleetrecover-restore" if mount else '"fleetrecover-tool-$$"'
+    volume = ["-v", ":".join(mount)] if mount else []
+    bind = ["--mount", f"type=bind,src={mount[0]},dst={mount[1]},options=rbind:rw"] if mount else []
+    podman = ["--rm", "--pull=never", "--network=none", "--security-opt=label=disable", "--user=0:0", *volume]
+    return (
+        f"if {_IS_CRIO}; then podman run --replace --name {name} -e ETCDCTL_API=3 "
+        f"{join([*podman, '--entrypoint', words[0], image, *words[1:]])}; "
+        f"else {{ {ctr} tasks delete --force {name}; {ctr} containers delete {name}; }} >/dev/null 2>&1 || true; "
+        f"{ctr} run --rm --env ETCDCTL_API=3 {join([*bind, image])} {name} {join(words)} </dev/null; fi"
+    )
+
+
+def placed(names: Sequence[str]) -> Probe[tuple[str, ...]]:
+    """Read which of these static pods the kubelet keeps running."""
+    script = f"{_DIRECTORIES.strip()}\n{_placed(names)}\n"
+    return Probe(Command("neighbours", script, timeout=limits.PEEK), lambda result: tuple(result.text.splitlines()))
+
+
+def _placed(names: Sequence[str]) -> str:
+    tests = (f'[ ! -f "$m"/{quote(file_of(name))} ] || echo {quote(name)}; ' for name in names)
+    return f"if systemctl is-active --quiet kubelet 2>/dev/null; then {''.join(tests)}:; fi"
+
+
+def note_dependents(paths: RunPaths, names: Sequence[str]) -> Action:
+    """Record which of these static pods `restart_dependents` has to restart.
+
+    They keep running meanwhile: no interruption can then leave a control plane's manifest out of its directory.
+    """
+    target = quote(paths.at("stopped"))
+    lines = [*_lines(_DIRECTORIES), "umask 077", f"{_placed(names)} >>{target}", synced(paths.root)]
+    return Action.of(
+        "stop-neighbours", lines, shown=_("record which of these static pods run; they are restarted later")
+    )
+
+
+def restart_dependents(names: Sequence[str]) -> Action:
+    """End the containers of these static pods, and restart the kubelet.
+
+    A new kubelet starts them at once, where the old one waits up to 5 minutes for a pod that crashed during the outage.
+    """
+    return _action(
+        "start-neighbours",
+        [
+            # A workload's pod has dashes in its UID, and a static pod has none.
+            'static() { case $(label uid "$("$@")") in *-*) return 1 ;; esac; }',
+            f"for name in {join(names)}; do",
+            f'  if [ "$(engine)" = {CRIO} ]; then',
+            '    for id in $(k ps --quiet --label "io.kubernetes.container.name=$name"); do',
+            f'      if static k inspect "$id"; then pid=$(k {_PID} "$id"); [ "$pid" = 0 ] || end "$pid" & fi',
+            "    done",
+            "  else",
+            """    for id in $(c containers ls -q "labels.\\"io.kubernetes.container.name\\"==$name"); do""",
+            '      if static c containers info "$id"; then end_ours "$id" & fi',
+            "    done",
+            "  fi",
+            "done",
+            "wait",
+            "if kubelet; then systemctl restart kubelet; fi",
+        ],
+        timeout=limits.START_REBUILT,
+        shown=f"kill THEIR-PROCESSES   (of {', '.join(names)}); systemctl restart kubelet",
     )
 
 

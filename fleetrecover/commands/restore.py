@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from fleetrecover import limits
-from fleetrecover.commands import ownership, wal_dir
+from fleetrecover.commands import ownership, pods, wal_dir
 from fleetrecover.commands.base import Action, Probe, snapshot_action
 from fleetrecover.commands.codes import NO_SPACE, OCCUPIED
 from fleetrecover.commands.paths import RunPaths
@@ -37,11 +37,14 @@ ON_HOST = ""
 """Used in place of `cli` if the binaries are on the host. `image` then names etcd (`/usr/bin/etcd:v3.5.30`)."""
 
 
-def _tool_run(cli: str, image: str, *words: str, options: Sequence[str] = ()) -> str:
+def _tool_run(cli: str, image: str, *words: str, mount: tuple[str, str] | None = None) -> str:
+    if cli == pods.CLI:
+        return pods.run_once(image, words, mount)
     if cli == ON_HOST:
         beside = posixpath.dirname(image)
         return join(("env", "ETCDCTL_API=3", f"PATH={beside}:/usr/local/bin:/usr/bin:/bin", *words))
     fixed = ("run", "--rm", "--network=none", "--security-opt=label=disable", "-e", "ETCDCTL_API=3")
+    options = ("--user", "0:0", "-v", ":".join(mount)) if mount else ()
     entry = ("--entrypoint", words[0], image, *words[1:])
     return join((cli, *fixed, *options, *entry))
 
@@ -129,8 +132,7 @@ def restore_into(
                 quote(paths.root), str(need_kib), f'echo "{need_kib} KiB needed, $free KiB free" >&2; exit {NO_SPACE}'
             ),
             f"[ -s {quote(snapshot)} ]",
-            _tool_run(cli, image, *words, options=("--user", "0:0", "-v", f"{paths.root}:/run-of-ours"))
-            + " >/dev/null",
+            _tool_run(cli, image, *words, mount=(paths.root, seen)) + " >/dev/null",
             f"[ -s {quote(posixpath.join(work, 'member', 'snap', 'db'))} ]",
             *(ownership.give_data(work, owner) if owner else []),
             f"chmod 700 {quote(work)}",
@@ -370,3 +372,9 @@ def start_neighbours(cli: str, names: Sequence[str]) -> Action:
         timeout=limits.NEIGHBOUR + limits.NEIGHBOUR * len(names),
         undo=_("they are stopped again"),
     )
+
+
+def operating_system() -> Probe[str]:
+    """Read the host's operating system as Docker reports it; empty if it is unknown."""
+    script = "sed -n 's/^PRETTY_NAME=//p' /etc/os-release 2>/dev/null || true\n"
+    return Probe(Command("operating-system", script, timeout=limits.PEEK), lambda result: result.text.strip())

@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from fleetrecover import limits
+from fleetrecover.commands import pods
 from fleetrecover.commands.base import Action, Probe, snapshot_action
 from fleetrecover.commands.etcdctl import LOGIN, Etcdctl
 from fleetrecover.commands.restore import ON_HOST
@@ -228,10 +229,15 @@ def schedule_script(
     environment += [f"ETCDCTL_{name}={path}" for name, path in zip(("CACERT", "CERT", "KEY"), files, strict=True)]
     inherited = ["ETCDCTL_USER", "ETCDCTL_PASSWORD="] if ctl.logs_in else []
     given = join([word for entry in (*environment, *inherited) for word in ("-e", entry)])
+    filled = [entry for entry in environment if not entry.endswith("=")]  # an empty variable is not an absent option
     if cli == ON_HOST:
-        # an empty variable is no option that was not given
-        means = join(["env", *(entry for entry in environment if not entry.endswith("=")), "etcdctl"])
+        means, image = join(["env", *filled, "etcdctl"]), "true"
+    elif cli == pods.CLI:
+        means = join(pods.inside(pods.OWN, [], [*filled, "etcdctl"]))
+        manifest = quote(f"{pods.MANIFESTS}/{pods.file_of(container)}")
+        image = f"sed -n 's|^[ -]*image: *[^[:alnum:]]*\\([[:alnum:]./:@_-]*\\).*|\\1|p' {manifest}"
     else:
+        image = '"$cli" inspect --type container -f "{{.Config.Image}}" "$container"'
         means = f'"$cli" exec {given} "$container" etcdctl'
     values = {
         "@CLI@": quote(cli),
@@ -249,7 +255,7 @@ def schedule_script(
         if ctl.logs_in
         else means,
         "@MEMBERS@": _MEMBERS,
-        "@IMAGE@": "true" if cli == ON_HOST else '"$cli" inspect --type container -f "{{.Config.Image}}" "$container"',
+        "@IMAGE@": image,
         "@TICK@": str(max(1, min(60, wanted.every))),
     }
     # all at once: a value may hold what looks like another mark

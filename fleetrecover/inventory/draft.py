@@ -29,6 +29,7 @@ class HostRow:
     gateway: str | None = None
     gateway_key: str | None = None
     container: str | None = None
+    runtime: str | None = None
 
 
 @dataclass(frozen=True)
@@ -43,8 +44,12 @@ class Draft:
     s3: Mapping[str, Any] = field(default_factory=dict)
 
 
+_KUBEADM_SNAPSHOTS = "/var/backups/etcd"
+"""kubeadm has no snapshot directory of its own, and RKE's would be out of place."""
+
+
 def shared(draft: Draft) -> Draft:
-    """Move a jump host that all hosts share to `[ssh]`, and add a note on logins that are not root."""
+    """Move a jump host and a runtime that all hosts share to their tables, and add the runtime's settings and notes."""
     ways = {(row.gateway, row.gateway_key) for row in draft.rows}
     ssh = dict(draft.ssh)
     rows = draft.rows
@@ -53,16 +58,25 @@ def shared(draft: Draft) -> Draft:
         if gateway is not None:
             ssh |= {"gateway": gateway} | ({"gateway_key": key} if key else {})
             rows = tuple(replace(row, gateway=None, gateway_key=None) for row in rows)
-    return replace(draft, ssh=ssh, rows=rows, notes=(*draft.notes, *_login_notes(rows, ssh)))
+    etcd, notes = dict(draft.etcd), list(draft.notes)
+    if len({row.runtime for row in rows}) == 1 and rows[0].runtime is not None:
+        etcd["runtime"], rows = rows[0].runtime, tuple(replace(row, runtime=None) for row in rows)
+    if etcd.get("runtime") == "static-pod" and "snapshots" not in etcd:
+        etcd["snapshots"] = _KUBEADM_SNAPSHOTS
+        notes.append(_("if you already save snapshots in another directory, set it as `snapshots` under [etcd]"))
+    notes += _login_notes(rows, ssh, needs_root=etcd.get("runtime") in ("static-pod", "systemd"))
+    return replace(draft, ssh=ssh, etcd=etcd, rows=rows, notes=tuple(notes))
 
 
-def _login_notes(rows: tuple[HostRow, ...], ssh: Mapping[str, Any]) -> list[str]:
+def _login_notes(rows: tuple[HostRow, ...], ssh: Mapping[str, Any], *, needs_root: bool) -> list[str]:
     others = sorted(
         {row.user for row in rows if row.user not in (None, "root")} | {ssh.get("user") or "root"} - {"root"}
     )
     if not others or ssh.get("sudo"):
         return []
     who = ", ".join(str(user) for user in others)
+    if needs_root:
+        return [_("{user} is not root, which this runtime needs: set sudo = true under [ssh]", user=who)]
     return [
         _(
             "{user} is not root. If `sudo -n true` works for {user}, set sudo = true under [ssh]. Otherwise the user "

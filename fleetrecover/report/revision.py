@@ -42,7 +42,7 @@ def revision_warning(change: RevisionChange | None) -> str:
         case RevisionAction.RESTART:
             return _(
                 "This run was started without a bump, so the revision may be lower than clients have seen. It "
-                "restarts the containers in [kubernetes] restart, except static pods. Restart those, the kubelets and every "
-                "other client that watches."
+                "restarts the containers in [kubernetes] restart. Restart the kubelets and every other client that "
+                "watches."
             )
     return ""

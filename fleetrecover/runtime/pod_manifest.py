@@ -27,6 +27,15 @@ ENGINE = "fleetrecover.engine"
 """The annotation that names the kubelet's container runtime, which decides the tool that runs temporary instances."""
 NAME, NAMESPACE = "etcd", "kube-system"
 """The container name and namespace that kubeadm and RKE2 use. They identify etcd among the kubelet's containers."""
+BARE = json.dumps(
+    {
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": {"name": NAME, "namespace": NAMESPACE},
+        "spec": {"containers": [{"name": NAME}]},
+    }
+)
+"""The REST annotation of an instance that is not derived from a manifest."""
 _ADVERTISED = "kubeadm.kubernetes.io/etcd.advertise-client-urls"
 _OWN = ("image", "command", "args", "env", "workingDir")
 

@@ -18,8 +18,16 @@ from fleetrecover.commands import pods
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.restore import Dependent, RestoredIdentity, RestoreTool
-from fleetrecover.commands.schedule import Schedule, SchedulePaths
+from fleetrecover.commands.restore import (
+    TRIAL_MOUNT,
+    Dependent,
+    RestoredIdentity,
+    RestoreTool,
+    restore_into,
+    restore_tool,
+    trial_flags,
+)
+from fleetrecover.commands.schedule import Schedule, SchedulePaths, schedule_script, scheduler
 from fleetrecover.commands.shell import join, quote
 from fleetrecover.commands.trial import TRIAL_PREFIX
 from fleetrecover.docker.argv import env_inherited, masked, to_argv
@@ -136,7 +144,7 @@ class PodManualCommands:
 class StaticPods(ContainerDefinitions):
     """The static pod runtime. A definition is a `ContainerSpec` built from the manifest."""
 
-    cli: str = "ctr"
+    cli: str = pods.CLI
     name: str = "static-pod"
     has_login: bool = False
 
@@ -374,27 +382,31 @@ class StaticPods(ContainerDefinitions):
         """Return None, because the kubelet starts a manifest as soon as it is written."""
         return None
 
-    # --- unneeded or unsupported operations ---
+    # --- dependents and snapshots ---
 
     def neighbours(self, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
-        """Report no dependents: they are pods too, and recover by themselves when etcd is back."""
-        return Probe(Command("neighbours", "true\n"), lambda _: ())
+        """Probe the named static pods. They count as running, because the kubelet restarts any that exits."""
+        probe = pods.placed(names)
+        return Probe(
+            probe.command,
+            lambda result: tuple(Dependent(n, n, "running", "always", "", 0) for n in probe.meaning(result)),
+        )
 
     def stop_neighbours(self, paths: RunPaths, names: Sequence[str]) -> Action:
-        """Return a no-op."""
-        return Action.of("stop-neighbours", [":"])
+        """Record the static pods to restart. Their manifests stay in place."""
+        return pods.note_dependents(paths, names)
 
     def start_neighbours(self, names: Sequence[str]) -> Action:
-        """Return a no-op."""
-        return Action.of("start-neighbours", [":"])
+        """Restart the static pods and the kubelet."""
+        return pods.restart_dependents(names)
 
     def restored_by_hand(self, _definition: Definition | None, database: str) -> str:
-        """Return instructions for `etcdutl snapshot restore`."""
-        return _by_etcdutl(f" --skip-hash-check {quote(database)}")
+        """Return "", because fleetrecover restores into static pods itself."""
+        return ""
 
     def restore_tool(self, image: str) -> Probe[RestoreTool]:
-        """Raise Unsupported."""
-        raise _no_restore()
+        """Probe the image's restore tool."""
+        return restore_tool(self.cli, image)
 
     def restore_into(
         self,
@@ -408,26 +420,37 @@ class StaticPods(ContainerDefinitions):
         bump: int,
         owner: str,
     ) -> Action:
-        """Raise Unsupported."""
-        raise _no_restore()
+        """Restore the run's snapshot in a temporary container of that image."""
+        return restore_into(self.cli, image, tool, paths, part, identity, size=size, bump=bump, owner=owner)
 
     def boot_proof(self, image: str, paths: RunPaths, name: str, environment: Sequence[str]) -> Action:
-        """Raise Unsupported."""
-        raise _no_restore()
+        """Boot the restored trial data as a temporary instance."""
+        trial = ContainerSpec(
+            image,
+            name=name,
+            entrypoint=("etcd", *trial_flags(TRIAL_MOUNT, environment)),
+            env=tuple(environment),
+            labels=((RUN_LABEL, paths.run), (ROLE_LABEL, Role.QUARANTINE.value)),
+            annotations=((pod_manifest.REST, pod_manifest.BARE),),
+            restart="no",
+            network="none",
+            binds=(Bind(paths.at("trial"), TRIAL_MOUNT).text,),
+        )
+        return self.launch(trial, name)
 
     def save_by_copy(self, ctl: Etcdctl, inside: str, work: str, *, need: int) -> Action:
         """Raise Unsupported: a static pod's data must be on the node."""
         raise Unsupported(_("the data of that static pod is not on the node itself, so no snapshot can be saved there"))
 
     def scheduler(self) -> Probe[str]:
-        """Raise Unsupported."""
-        raise _no_schedule()
+        """Probe the scheduler that is available on the node."""
+        return scheduler(self.cli)
 
     def schedule_script(
         self, ctl: Etcdctl, name: str, inside: str, on_host: str, paths: SchedulePaths, wanted: Schedule
     ) -> str:
-        """Raise Unsupported."""
-        raise _no_schedule()
+        """Return the script that takes a scheduled snapshot."""
+        return schedule_script(self.cli, ctl, name, inside, on_host, paths, wanted)
 
 
 def _instance(row: Mapping[str, Any], listed: Listed) -> Container:
@@ -451,27 +474,6 @@ def _instance(row: Mapping[str, Any], listed: Listed) -> Container:
     except FleetRecoverError as error:
         return replace(found, spec_problem=error.message)
     return defined_by(found, spec)
-
-
-def _no_restore() -> Unsupported:
-    return Unsupported(
-        _("this version cannot restore snapshots into static pods; nothing was changed"),
-        hint=_by_etcdutl(),
-    )
-
-
-def _by_etcdutl(words: str = "") -> str:
-    return _(
-        "`etcdutl snapshot restore{text}` on each host, while its manifest is moved out of the kubelet's directory",
-        text=words,
-    )
-
-
-def _no_schedule() -> Unsupported:
-    return Unsupported(
-        _("this version cannot schedule snapshots of static pods"),
-        hint=_("run `fleetrecover snapshot save` from a timer on the bastion"),
-    )
 
 
 def _pod(row: Mapping[str, Any]) -> Mapping[str, Any]:

@@ -190,6 +190,7 @@ def _probes() -> Iterator[Made]:
     yield "file_bytes bounded", p.file_bytes("/f", 100)
     yield "machine", p.machine()
     yield "api_server", kubernetes.api_server()
+    yield "encryption_keys", kubernetes.encryption_keys("docker")
     yield "missing_files", p.missing_files(["/a", SHELL_ODD])
     yield "ranges", p.ranges("/f", [(0, 1000), (4096, 5)])
     yield (
@@ -256,6 +257,7 @@ def _snapshots() -> Iterator[Made]:
         yield f"restore_into{odd}", restore.restore_into("docker", "etcd:v3", tool, PLAIN, "restored", ONE, **more)
     yield "boot_proof", restore.boot_proof("docker", "etcd:v3", PLAIN, "etcd-q", ["A=1"])
     yield "digest", s.digest("/f", 1 << 20)
+    yield "operating_system", restore.operating_system()
     yield "digest no checksum", s.digest("/f", 1 << 20, checksum=False)
     yield "fetch", s.fetch("/f", 1 << 20)
     yield "file_size", s.file_size("/f")
@@ -332,6 +334,10 @@ def _pods() -> Iterator[Made]:
         ),
     )
     yield "save_image", pods.save_image("etcd:1")
+    yield "run_once", [pods.run_once("etcd:1", ["etcdutl", SHELL_ODD], ("/a", "/b"))]
+    yield "placed", pods.placed(["kube-apiserver", SHELL_ODD])
+    yield "note_dependents", pods.note_dependents(PLAIN, ["kube-apiserver", SHELL_ODD])
+    yield "restart_dependents", pods.restart_dependents(["kube-apiserver", SHELL_ODD])
     yield "start", pods.start("etcd")
     yield "stop", pods.stop("etcd")
     yield "version", pods.version()

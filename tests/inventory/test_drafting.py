@@ -15,7 +15,7 @@ from fleetrecover.errors import InputError
 from fleetrecover.facts import LiveMember, NodeFacts
 from fleetrecover.inventory.ansible import program
 from fleetrecover.inventory.detect import from_path as from_file
-from fleetrecover.inventory.draft import Draft, HostRow, render
+from fleetrecover.inventory.draft import Draft, HostRow, render, shared
 from fleetrecover.inventory.from_node import from_node
 from fleetrecover.model import Fleet, Host
 
@@ -217,3 +217,22 @@ def test_a_word_that_is_a_host(word: str, host: Host, monkeypatch: pytest.Monkey
     monkeypatch.setattr(init, "connected", connected)
     assert root.run(["init", "--from", word, "-o", "-"]) == 3
     assert asked == [host]
+
+
+@pytest.mark.parametrize(
+    ("variables", "etcd"),
+    [
+        ("etcd_deployment_type=kubeadm", {"runtime": "static-pod", "snapshots": "/var/backups/etcd"}),
+        ("etcd_kubeadm_enabled=true", {"runtime": "static-pod", "snapshots": "/var/backups/etcd"}),
+        ("etcd_deployment_type=host", {"runtime": "systemd"}),
+        ("[kube_control_plane]", None),
+        ("etcd_deployment_type=docker\n[kube_control_plane]", None),
+        ("", None),
+    ],
+)
+def test_the_runtime_comes_from_kubespray(tmp_path: Path, variables: str, etcd: dict[str, str] | None) -> None:
+    path = tmp_path / "inventory.ini"
+    path.write_text(f"[etcd]\nn1\nn2\n[all:vars]\n{variables}\n")
+    written = tomllib.loads(render(shared(from_file(path, None)), path))
+    assert written.get("etcd") == etcd
+    assert not any("runtime" in host for host in written["hosts"])

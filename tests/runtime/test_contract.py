@@ -93,9 +93,6 @@ def test_a_host_has_the_runtime_that_the_inventory_gives_it() -> None:
 
 
 def test_who_restores_a_members_own_database() -> None:
-    """We do, but for pods: there etcd's own tool does, for it has no checksum."""
     assert Containers().restored_by_hand(container(), "/d/member/snap/db") == ""
     assert Systemd().restored_by_hand(service(), "/d/member/snap/db") == ""
-    assert "`etcdutl snapshot restore --skip-hash-check /d/member/snap/db`" in StaticPods().restored_by_hand(
-        None, "/d/member/snap/db"
-    )
+    assert StaticPods().restored_by_hand(None, "/d/member/snap/db") == ""

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -157,7 +157,9 @@ def from_groups(
     bastion = _bastion(groups, source)
     told: list[str] = [_("from the Ansible inventory {source}", source=source.name), *notes]
     taken: set[str] = set()
-    rows = [_row(host, unique_name(host.name, taken), bastion) for host in hosts]
+    rows = [
+        replace(_row(host, unique_name(host.name, taken), bastion), runtime=_runtime(host, groups)) for host in hosts
+    ]
     told += _odd_groups(groups)
     told += _odd_variables(hosts)
     sudo = [host.name for host in hosts if host.yes("ansible_become")]
@@ -335,9 +337,16 @@ def _further_notes(host: _Host, words: SshOptions) -> None:
     for name in ("ansible_ssh_executable", "ansible_scp_executable", "ansible_ssh_pkcs11_provider"):
         if host.variables.get(name):
             host.notes.append(_("not imported: {name}={variables}", name=name, variables=host.variables[name]))
-    kind = host.variables.get("etcd_deployment_type")
-    if kind in ("host", "kubeadm"):
-        host.notes.append(_("etcd_deployment_type={kind}: etcd does not run under Docker on this host", kind=kind))
+
+
+def _runtime(host: _Host, groups: Groups) -> str | None:
+    """Return the runtime in which Kubespray runs etcd; None for Docker, and for an inventory that is not Kubespray's."""
+    kind = "kubeadm" if host.yes("etcd_kubeadm_enabled") else host.variables.get("etcd_deployment_type")
+    if kind is None and "kube_control_plane" in groups.groups:
+        host.notes.append(
+            _('etcd_deployment_type is not set. For Kubespray\'s default, set runtime = "systemd" under [etcd]')
+        )
+    return {"host": "systemd", "kubeadm": "static-pod"}.get(str(kind))
 
 
 def _become_notes(host: _Host) -> list[str]:
