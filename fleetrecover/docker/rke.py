@@ -28,13 +28,17 @@ class RkeEtcd:
     extra_binds: tuple[str, ...] = ()
     extra_env: tuple[str, ...] = ()
     names: Pairs = ()
+    repeated_args: Pairs = ()  # extra_args_array
 
 
-def rke_container(settings: RkeEtcd, host: str, address: str, *, internal: bool) -> ContainerSpec:
+def rke_container(settings: RkeEtcd, host: str, address: str, *, internal: bool, system: str = "") -> ContainerSpec:
     """Return the container that RKE would run on a host, as a cluster of one member.
 
     With `internal`, etcd listens only on `address`, as it does when RKE's `internal_address` differs from `address`.
+    `system` is the host's operating system, from which RKE chooses a prefix if none is set (hosts/hosts.go, SetPrefixPath).
     """
+    read_only_root = any(each in system for each in ("Flatcar", "CoreOS", "RancherOS"))
+    prefix = "/opt/rke" if settings.prefix == "/" and read_only_root else settings.prefix
     name = f"etcd-{dict(settings.names).get(address, host)}"
     certificate = f"{SSL}/kube-etcd-{re.sub(r'[.:]', '-', address)}"
     ca, cert, key = f"{SSL}/kube-ca.pem", f"{certificate}.pem", f"{certificate}-key.pem"
@@ -60,7 +64,10 @@ def rke_container(settings: RkeEtcd, host: str, address: str, *, internal: bool)
     return ContainerSpec(
         settings.image,
         name="etcd",
-        command=("/usr/local/bin/etcd", *(f"--{flag}={value}" for flag, value in flags.items())),
+        command=(
+            "/usr/local/bin/etcd",
+            *(f"--{flag}={value}" for flag, value in (*flags.items(), *settings.repeated_args)),
+        ),
         env=(
             *("ETCDCTL_API=3", f"ETCDCTL_CACERT={ca}", f"ETCDCTL_CERT={cert}", f"ETCDCTL_KEY={key}"),
             f"ETCDCTL_ENDPOINTS=https://{advertised if internal else '127.0.0.1'}:2379",
@@ -72,8 +79,8 @@ def rke_container(settings: RkeEtcd, host: str, address: str, *, internal: bool)
         restart="always",
         network="host",
         binds=(
-            f"{posixpath.join(settings.prefix, 'var/lib/etcd')}:{DATA}:z",
-            f"{posixpath.join(settings.prefix, 'etc/kubernetes')}:/etc/kubernetes:z",
+            f"{posixpath.join(prefix, 'var/lib/etcd')}:{DATA}:z",
+            f"{posixpath.join(prefix, 'etc/kubernetes')}:/etc/kubernetes:z",
             *settings.extra_binds,
         ),
     )

@@ -12,6 +12,7 @@ from fleetrecover.apply.events import Events
 from fleetrecover.cluster.instances import noun_for
 from fleetrecover.cluster.members import ClusterMember
 from fleetrecover.commands import probes
+from fleetrecover.commands.restore import operating_system
 from fleetrecover.diagnosis.advice import on_host
 from fleetrecover.errors import FormatError, InputError, Refused, RemoteError, Undetermined
 from fleetrecover.facts import NodeFacts, Survey
@@ -55,12 +56,15 @@ class DefinitionFinder:
         if isinstance(self.source, RkeEtcd):
             settings = replace(self.source, image=self.image or self.source.image)
             self._check_rke(settings, targets)
-            return from_rke_settings(survey, seats, targets, settings)
+            return from_rke_settings(survey, seats, targets, settings, self._system)
         templates = [
             replace(each, definition=with_image(each.definition, self.image)) if self.image else each
             for each in self.source
         ]
         return from_templates(survey, seats, targets, templates)
+
+    def _system(self, node: NodeFacts) -> str:
+        return NodeReader(node.host, self.transport).read(operating_system())
 
     def _check_rke(self, settings: RkeEtcd, targets: Sequence[NodeFacts]) -> None:
         if services := [node.name for node in targets if named_by_unit(self.fleet, node.host)]:

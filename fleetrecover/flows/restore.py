@@ -33,10 +33,12 @@ from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.commands import probes
 from fleetrecover.commands import snapshots as commands
+from fleetrecover.commands.kubernetes import encryption_keys
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.restore import RestoreState, RestoreTool, restore_state
 from fleetrecover.diagnosis.advice import on_host, refuse_without_rights
 from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.kubernetes import KubernetesHealth, judge_kubernetes
 from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
 from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
 from fleetrecover.diagnosis.verification import Expectation, Verification, expectation
@@ -56,9 +58,11 @@ from fleetrecover.flows.losses import losses_of_restore
 from fleetrecover.flows.new_hosts import DefinitionFinder, check_ready
 from fleetrecover.flows.salvage import more_than_a_restore, with_crash_loops
 from fleetrecover.flows.session import CHANGED, Flow, Observation, RunHandle, carry_out, new_run, unless_held
+from fleetrecover.inventory.rke_state import has_encryption_key
 from fleetrecover.language import _, counted, formatted, joined, term
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning import restore as r
+from fleetrecover.planning.conclusion import reduced_cluster_advice
 from fleetrecover.planning.new_hosts import Made, data_places
 from fleetrecover.planning.restore_inputs import KIND, ChosenSnapshot, RestoreInputs, RestorePlan
 from fleetrecover.planning.restore_preflight import check_accounted
@@ -66,7 +70,7 @@ from fleetrecover.planning.units import HOLD, TOUCHING
 from fleetrecover.records.documents import stages_document
 from fleetrecover.records.results import StepResult
 from fleetrecover.remote import look_at
-from fleetrecover.runtime import runtime_of
+from fleetrecover.runtime import manual, runtime_of
 from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.snapshots.catalogue import SnapshotState, named_time
 from fleetrecover.snapshots.finder import SnapshotFinder
@@ -78,6 +82,7 @@ from fleetrecover.snapshots.listing import (
 from fleetrecover.snapshots.transfer import Obtained, Progress, silent
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.etcd_users import etcd_users, own_definitions
+from fleetrecover.survey.kubernetes import query_control_plane
 from fleetrecover.survey.reader import NodeReader, ReadCache
 from fleetrecover.survey.verify import verify
 from fleetrecover.util.clock import now
@@ -111,6 +116,7 @@ class RestoreOptions:
     other_cluster: bool = False
     image: str = ""
     at: Moment | None = None
+    accept_missing_keys: bool = False
 
 
 @dataclass(frozen=True)
@@ -127,6 +133,13 @@ class RestoreReport:
     outcomes: tuple[StepResult, ...] = ()
     failures: Mapping[str, FleetRecoverError] = field(default_factory=dict)
     losses: Losses | None = None
+    kubernetes: KubernetesHealth = field(default_factory=KubernetesHealth)
+    next: str = ""  # what to do about the hosts that were left out
+
+    @property
+    def verification(self) -> Verification:
+        """The checks of etcd and of the API servers. Only etcd's decide whether the run is finished."""
+        return replace(self.judgement, checks=(*self.judgement.checks, *self.kubernetes.checks))
 
 
 def restore(means: RestoreEnvironment, wanted: RestoreOptions) -> RestoreReport:
@@ -173,7 +186,9 @@ class _Restore(Flow[RestorePlan, RestoreReport]):
     def begun(self, seen: Observation[RestorePlan]) -> Mapping[str, Any]:
         plan = seen.plan
         return {
-            "survivor": plan.chosen.name,
+            "snapshot": plan.chosen.name,
+            "taken": plan.chosen.taken,
+            "bump": plan.bump,
             "remedy": KIND,
             "dead": sorted(plan.left_out),
             "sha256": plan.chosen.sha256,
@@ -192,6 +207,7 @@ class _Restore(Flow[RestorePlan, RestoreReport]):
             "seconds_to_writable": result.seconds_to_writable,
             "seconds_to_whole": result.seconds_to_whole,
             "revision_after": result.judgement.revision,
+            "hash_equal": result.judgement.hash_equal,
         }
 
     def judged(self, result: RestoreReport) -> RestoreReport:
@@ -286,7 +302,7 @@ class _Looker:
             check_ready(survey, self.means.transport, situation.definitions)
         self.check_rights(survey, situation)
         tools, givers = self.tools(survey, situation)
-        situation = replace(situation, tools=tools, givers=givers)
+        situation = self.with_keys(survey, replace(situation, tools=tools, givers=givers))
         tool = f"fleetrecover {__version__}"
         plan = r.make_restore_plan(survey, situation, run=run, token=token, started=now(), tool=tool)
         if self.later_writes is None and self.file is not None:
@@ -294,6 +310,20 @@ class _Looker:
                 survey, self.means.transport, self.file.path, situation.chosen.index
             )
         return replace(plan, notes=(*(self.later_writes or ()), *plan.notes))
+
+    def with_keys(self, survey: Survey, situation: RestoreInputs) -> RestoreInputs:
+        """Add the API servers' encryption keys, if the snapshot has encrypted objects."""
+        if not situation.chosen.encrypted:
+            return situation
+        probe, hosts = encryption_keys(survey.fleet.etcd.cli), [node.host for node in survey.nodes if node.accessible]
+        found = _good(look_at(hosts, lambda host: NodeReader(host, self.means.transport).read(probe)))
+        state = self.file.attachments.rke_state if self.file and self.file.attachments else b""
+        return replace(
+            situation,
+            api_keys={host: keys for host, keys in found.items() if keys is not None},
+            zip_keys=frozenset(k for k in situation.chosen.encrypted if has_encryption_key(state, k.partition(":")[2])),
+            accept_missing_keys=self.wanted.accept_missing_keys,
+        )
 
     def check_rights(self, survey: Survey, situation: RestoreInputs) -> None:
         """Raise Refused if the snapshot has authentication enabled and we could not verify the restored cluster."""
@@ -347,7 +377,7 @@ class _Looker:
         elif path is None and member is not None:
             self.file = members.database(*member)
         else:
-            name, self.file = self.from_stores(note, self.directory)
+            name, self.file = self.from_stores(survey, note, self.directory)
         if sent is None and at is not None:
             self.file, self.later_writes = self.at_moment(survey, self.file, note), ()
         content, values = self.file.content, read_content(self.file.path)
@@ -374,9 +404,9 @@ class _Looker:
         )
         return self.chosen
 
-    def from_stores(self, note: Mapping[str, Any] | None, directory: Path) -> tuple[str, Obtained]:
+    def from_stores(self, survey: Survey, note: Mapping[str, Any] | None, directory: Path) -> tuple[str, Obtained]:
         means, wanted = self.means, self.wanted
-        finder = SnapshotFinder(means.fleet, means.transport, means.events, means.progress, wanted.local)
+        finder = SnapshotFinder(means.fleet, means.transport, means.events, means.progress, wanted.local, survey)
         return finder.fetch(wanted.snapshot, directory, note)
 
     def at_moment(self, survey: Survey, file: Obtained, note: Mapping[str, Any] | None) -> Obtained:
@@ -487,7 +517,7 @@ class _Looker:
             return Attachments()
         try:
             with scratch() as directory:
-                return self.from_stores(None, directory)[1].attachments or Attachments()
+                return self.from_stores(survey, None, directory)[1].attachments or Attachments()
         except (InputError, Refused) as error:
             return Attachments(problem=error.message)
 
@@ -503,6 +533,19 @@ def _good(found: Mapping[str, Any]) -> dict[str, Any]:
 
 
 # --- apply ---
+
+
+def _next(survey: Survey, plan: RestorePlan) -> str:
+    """Return what to do about the former members. RKE still lists those that the inventory does not."""
+    rke = any("io.rancher.rke.container.name" in each.labels for node in survey.nodes for each in node.containers)
+    if rke and (plan.left_out or plan.dropped):
+        return _(
+            "Remove {hosts} from cluster.yml and run `{up}` before they return, then add them again. RKE would otherwise "
+            "start an empty second cluster on them.",
+            hosts=", ".join((*plan.left_out, *plan.dropped)),
+            up=manual.rke_up(),
+        )
+    return reduced_cluster_advice(tuple(plan.left_out), len(survey.nodes)) if plan.left_out else ""
 
 
 @dataclass
@@ -539,7 +582,7 @@ class _Run:
         self.apply(applier, plan, held)
         self.means.events.note(_("verifying the cluster"))
         trial = self.trial(survey, plan)
-        judgement = self.verify(plan, trial)
+        seen, judgement = self.verify(plan, trial)
         whole = self.means.clock()
         closed = judgement.ok and not self.failures
         if closed and plan.closing is not None:
@@ -555,6 +598,8 @@ class _Run:
             seconds_to_whole=round(whole - begun, 1),
             outcomes=tuple(self.outcomes),
             failures=dict(self.failures),
+            kubernetes=judge_kubernetes(seen, query_control_plane(seen, self.means.transport), just_recovered=True),
+            next=_next(seen, plan),
         )
 
     def after_hold(self, applier: Driver, held: s.Stage, plan: RestorePlan) -> tuple[Survey, RestorePlan]:
@@ -598,16 +643,16 @@ class _Run:
                 return probes.parse_proof(json.dumps(state.trial))
         return None
 
-    def verify(self, plan: RestorePlan, trial: Proof | None) -> Verification:
+    def verify(self, plan: RestorePlan, trial: Proof | None) -> tuple[Survey, Verification]:
         """Verify the cluster, and retry a few times while it is still settling."""
 
         def wanted(seen: Survey) -> Expectation:
             return expectation(seen, tuple(plan.targets), dict(plan.left_out), trial)
 
         for attempt in range(limits.VERIFY_LOOKS):
-            _, judgement = verify(self.means.fleet, self.means.transport, wanted)
+            seen, judgement = verify(self.means.fleet, self.means.transport, wanted)
             if judgement.ok or attempt == limits.VERIFY_LOOKS - 1:
-                return judgement
+                return seen, judgement
             self.means.sleep(limits.VERIFY_PAUSE)
         raise AssertionError("unreachable")
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from typing import Any
 
@@ -19,6 +20,12 @@ def etcd_settings(document: Any, source: str) -> RkeEtcd | None:
     return None if config is None else understood(source, lambda: _settings(config))
 
 
+def has_encryption_key(state: bytes, name: str) -> bool:
+    """Return whether a state file's `encryptionConfig`, which is YAML inside a JSON string, has a key of that name."""
+    configs = re.findall(rb'"encryptionConfig":\s*"((?:[^"\\]|\\.)*)"', state)
+    return any(re.search(rb'name[\\": ]+' + re.escape(name.encode()) + rb"(?![\w.-])", config) for config in configs)
+
+
 def _settings(config: Mapping[str, Any]) -> RkeEtcd:
     etcd = (config.get("services") or {}).get("etcd") or {}
     nodes = [node for node in config["nodes"] if "etcd" in (node.get("role") or ())]
@@ -27,6 +34,9 @@ def _settings(config: Mapping[str, Any]) -> RkeEtcd:
         prefix=str(config.get("prefixPath") or "/"),
         user=f"{etcd['uid']}:{etcd['gid']}" if etcd.get("uid") and etcd.get("gid") else "",
         extra_args=tuple((str(name), str(value)) for name, value in (etcd.get("extraArgs") or {}).items()),
+        repeated_args=tuple(
+            (str(name), str(value)) for name, values in (etcd.get("extraArgsArray") or {}).items() for value in values
+        ),
         extra_binds=tuple(map(str, etcd.get("extraBinds") or ())),
         extra_env=tuple(map(str, etcd.get("extraEnv") or ())),
         names=tuple(

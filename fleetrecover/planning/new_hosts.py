@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
 from fleetrecover.cluster.instances import derived
 from fleetrecover.cluster.members import ClusterMember, host_of_url, peer_address
+from fleetrecover.errors import Refused
 from fleetrecover.etcd.config import show_cluster
 from fleetrecover.facts import Definition, NodeFacts, Survey
-from fleetrecover.runtime import RkeEtcd, rke_container, runtime_of, with_flags
+from fleetrecover.language import _
+from fleetrecover.runtime import RkeEtcd, kind_of, rke_container, runtime_of, with_flags
 
 Made = tuple[Definition, tuple[str, ...]]
 """A definition, and a text for each value in it that was replaced."""
@@ -44,20 +46,32 @@ def from_templates(
 
 
 def from_rke_settings(
-    survey: Survey, seats: Sequence[ClusterMember], targets: Sequence[NodeFacts], settings: RkeEtcd
+    survey: Survey,
+    seats: Sequence[ClusterMember],
+    targets: Sequence[NodeFacts],
+    settings: RkeEtcd,
+    system: Callable[[NodeFacts], str] = lambda __: "",
 ) -> dict[str, Made]:
-    """Give each host the container that RKE would run there."""
+    """Give each host the container that RKE would run there. `system` returns a host's operating system. Raises Refused."""
     made: dict[str, Made] = {}
     for node in targets:
         address = peer_address(survey, seats, node)
+        if kind_of(survey.fleet, node.host) == "static-pod":
+            raise Refused(
+                _(
+                    "{node} has no etcd manifest, and RKE's container is no static pod; nothing was changed",
+                    node=node.name,
+                ),
+                hint=_("put kubeadm's etcd.yaml into the kubelet's directory, then run the same command again"),
+            )
         internal = node.host.etcd_address not in (None, node.host.address)
-        made[node.name] = (rke_container(settings, node.name, address, internal=internal), ())
+        made[node.name] = (rke_container(settings, node.name, address, internal=internal, system=system(node)), ())
     return _as_one_cluster(survey, made)
 
 
 def _as_one_cluster(survey: Survey, made: Mapping[str, Made]) -> dict[str, Made]:
     """List the new members in `--initial-cluster`. etcd ignores it now, but uses it if a disk is wiped later."""
-    configs = {name: runtime_of(survey.fleet, name).config(definition) for name, (definition, _) in made.items()}
+    configs = {name: runtime_of(survey.fleet, name).config(definition) for name, (definition, __) in made.items()}
     members = {config.name: tuple(config.advertise_peer_urls) for config in configs.values()}
     flags = {"initial-cluster": show_cluster({name: ",".join(urls) for name, urls in members.items()})}
 
@@ -74,7 +88,7 @@ def _as_one_cluster(survey: Survey, made: Mapping[str, Made]) -> dict[str, Made]
 def data_places(survey: Survey, made: Mapping[str, Made]) -> dict[str, tuple[str, str]]:
     """Return each host's data directory and separate WAL directory ("" if none), as its definition mounts them."""
     places = {}
-    for host, (definition, _) in made.items():
+    for host, (definition, __) in made.items():
         rt = runtime_of(survey.fleet, host)
         config = rt.config(definition)
         wal = rt.on_host(definition, config.wal_dir) if config.wal_apart else ""

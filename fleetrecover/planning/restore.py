@@ -35,7 +35,7 @@ from fleetrecover.planning.restore_inputs import (
     is_from_other_cluster,
     under_way,
 )
-from fleetrecover.planning.restore_preflight import check_accounted, check_matches
+from fleetrecover.planning.restore_preflight import check_accounted, check_encryption, check_matches
 from fleetrecover.planning.restore_stages import build_restore_plan
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import Fence, KeepData, RestoreAndBump, RestoreData, SendSnapshot, StartNew, StartOriginal, Step
@@ -92,6 +92,7 @@ def make_restore_plan(
         options=RecoverOptions(dead=situation.dead),
         members=situation.seats,
     )
+    ctx.notes.extend(check_encryption(situation))
     job = RestoreJob(situation, str(note["token"]) if note else token, note)
     plan = build_restore_plan(ctx, job, resumed=ours is not None)
     check_restore(survey.fleet, plan)

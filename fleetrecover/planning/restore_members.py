@@ -8,15 +8,17 @@ from typing import Any
 from fleetrecover.cluster.bumps import bump_for
 from fleetrecover.cluster.instances import derived, noun_for, own_container
 from fleetrecover.cluster.members import quorum
+from fleetrecover.diagnosis.rules.hosts import DEFAULT_QUOTA
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.etcd.membership import cluster_id, member_id
 from fleetrecover.facts import Definition, NodeFacts, Restored
 from fleetrecover.language import _
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.instances import reproducible_definition
+from fleetrecover.planning.new_hosts import Made
 from fleetrecover.planning.plan import LeftOutReason
 from fleetrecover.planning.restore_inputs import RestoreJob, is_from_other_cluster
-from fleetrecover.runtime import runtime_of
+from fleetrecover.runtime import runtime_of, with_flags
 
 
 def select_targets(ctx: PlanContext, job: RestoreJob) -> list[NodeFacts]:
@@ -51,8 +53,22 @@ def member_definition(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> tup
     if own is not None:
         return reproducible_definition(ctx, node, own), ()
     if node.name in job.inputs.definitions:
-        return job.inputs.definitions[node.name]
+        return _with_room(ctx, node, job.inputs.definitions[node.name], job.inputs.chosen.size)
     return derived(ctx.survey, ctx.members, node, *_model_definition(ctx, job))
+
+
+def _quota(ctx: PlanContext, node: NodeFacts, definition: Definition) -> int:
+    """Return the quota in bytes. A negative one is switched off."""
+    return ctx.runtime(node).config(definition).quota_backend_bytes or DEFAULT_QUOTA
+
+
+def _with_room(ctx: PlanContext, node: NodeFacts, made: Made, size: int) -> Made:
+    """Raise the quota of a new definition that the snapshot would exceed, as the standard container's default can be."""
+    if not 0 < _quota(ctx, node, made[0]) <= size:
+        return made
+    quota = str((2 * size >> 30) + 1 << 30)
+    told = _("--quota-backend-bytes is set to {quota}, so that the snapshot fits", quota=quota)
+    return with_flags(made[0], {"quota-backend-bytes": quota}), (*made[1], told)
 
 
 def _model_definition(ctx: PlanContext, job: RestoreJob) -> tuple[Definition, str]:
@@ -187,6 +203,16 @@ def add_notes(ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts], b
         )
     if is_from_other_cluster(ctx.survey, job.inputs):
         ctx.notes.append(_("the snapshot is from ANOTHER CLUSTER, and replaces this cluster's data"))
+    quotas = {node.name: _quota(ctx, node, member_definition(ctx, job, node)[0]) for node in targets}
+    if full := [name for name, quota in quotas.items() if 0 < quota <= job.inputs.chosen.size]:
+        ctx.notes.append(
+            _(
+                "the snapshot ({size:,.0f} MB) exceeds etcd's quota on {hosts}, so etcd will REJECT WRITES (NOSPACE) until "
+                "it is compacted and defragmented, or --quota-backend-bytes is raised",
+                size=job.inputs.chosen.size / 1e6,
+                hosts=", ".join(full),
+            )
+        )
     if job.inputs.chosen.unchecked:
         ctx.notes.append(
             _(

@@ -13,7 +13,7 @@ from fleetrecover.diagnosis.rules.reachability import unaccounted_finding, unres
 from fleetrecover.diagnosis.rules.versions import BY_HAND, SUPPORTED
 from fleetrecover.errors import Refused, Undetermined
 from fleetrecover.facts import Survey
-from fleetrecover.language import _, joined, ngettext
+from fleetrecover.language import _, counted, joined, ngettext
 from fleetrecover.planning.restore_inputs import RestoreInputs, is_from_other_cluster, under_way
 from fleetrecover.survivor.accounting import unaccounted, unqueried_quorum
 from fleetrecover.util.text import version_numbers
@@ -93,6 +93,48 @@ def check_matches(survey: Survey, situation: RestoreInputs) -> None:
             ),
             hint=_("if these hosts replace that cluster: --other-cluster"),
         )
+
+
+def check_encryption(situation: RestoreInputs) -> list[str]:
+    """Raise Refused if an API server lacks a key that encrypts objects in the snapshot. Otherwise return any warnings.
+
+    Only names are compared: etcd does not store the keys.
+    """
+    needed = situation.chosen.encrypted
+    if not needed or under_way(situation):
+        return []
+    known = {host: keys.names for host, keys in situation.api_keys.items() if keys.names is not None}
+    hosts = [host for host, names in known.items() if needed.keys() - names]
+    if not hosts:
+        unchecked = _(
+            "the snapshot's objects are encrypted with {keys}, which could not be compared with the keys of every API "
+            "server. Check that each has them",
+            keys=", ".join(needed),
+        )
+        return [] if known and len(known) == len(situation.api_keys) else [unchecked]
+    missing = [key for key in needed if any(key not in known[host] for host in hosts)]
+    problem = _(
+        "Kubernetes could not read {objects} of the snapshot: the API server on {hosts} lacks the encryption key {keys}",
+        objects=counted(sum(needed[key] for key in missing), "object"),
+        hosts=", ".join(hosts),
+        keys=", ".join(missing),
+    )
+    if situation.accept_missing_keys:
+        return [problem]
+    source = (
+        _("The key is in the snapshot's zip, under currentState.encryptionConfig in its .rkestate file")
+        if situation.zip_keys.issuperset(missing)
+        else _("The key is in the encryption configuration from the time of the snapshot (RKE: in cluster.rkestate)")
+    )
+    raise Refused(
+        _("{message}; nothing was changed", message=problem),
+        hint=_(
+            "{source}. Add it to {file} after the current key, then run the same command again. Rewrite those objects "
+            "before the key is removed again, as RKE's next run does. To restore without the key: --accept-missing-keys",
+            source=source,
+            file=situation.api_keys[hosts[0]].file or "--encryption-provider-config",
+        ),
+    )
 
 
 def _check_versions(situation: RestoreInputs) -> None:

@@ -87,6 +87,7 @@ def build_restore_plan(ctx: PlanContext, job: RestoreJob, *, resumed: bool) -> R
         left_out=dict(ctx.left_out),
         notes=tuple(ctx.notes),
         resumed=resumed,
+        dropped=tuple(member.label for member in ctx.members if member.host is None),
     )
 
 

@@ -104,6 +104,7 @@ def _catalogue_row(row: SnapshotRow) -> TableRow:
     )
     notes = [
         *([first.reason] if first.reason else []),
+        *([_("of another cluster: none of its members is known here")] if row.foreign else []),
         *([_("also called {also}", also=", ".join(also))] if also else []),
     ]
     return TableRow(cells, {2: _COLOURS[row.state]}, joined("; ", notes))
@@ -258,7 +259,7 @@ def preview_document(survey: Survey, plan: RestorePlan) -> dict[str, Any]:
 def print_restored(out: Console, report: RestoreReport, *, whole: bool = False) -> None:
     """Print the result of a restore. `whole` adds the checks that passed, the snapshot's hash and the times."""
     members = len(report.judgement.members)
-    print_verification(out, report.judgement, whole=whole)
+    print_verification(out, report.verification, whole=whole)
     out.print()
     result = _(
         "Restored: {members} of {hosts} members healthy at revision {revision}.",
@@ -276,6 +277,8 @@ def print_restored(out: Console, report: RestoreReport, *, whole: bool = False) 
         prose(out, tested)
     if whole:
         print_times(out, report.seconds_to_writable, report.seconds_to_whole)
+    if report.next:
+        prose(out, report.next)
     print_follow_up(out, report.run, backups=True)
 
 
@@ -299,9 +302,10 @@ def restored_document(cluster: str, report: RestoreReport) -> dict[str, Any]:
         "hash_equal": report.judgement.hash_equal,
         "members": list(report.judgement.members),
         "left_out": dict(report.plan.left_out),
+        "next": report.next or None,
         "seconds_to_writable": report.seconds_to_writable,
         "seconds_to_whole": report.seconds_to_whole,
-        "checks": checks_document(report.judgement),
+        "checks": checks_document(report.verification),
         **losses_field(report.losses),
         "steps": [
             {

@@ -8,11 +8,11 @@ from typing import Any
 
 from fleetrecover.language import _, formatted, joined
 from fleetrecover.report.outcomes import outcome_name
-from fleetrecover.report.timeline import Session, Timeline
+from fleetrecover.report.timeline import Session, Timeline, restore_rows
 from fleetrecover.survivor.choice import CONDITION
 from fleetrecover.survivor.loss import LossWindow
 
-KEEPING = ("KeepData", "KeepElsewhere", "Fence", "AdoptRestored")
+KEEPING = ("KeepData", "KeepElsewhere", "Fence")
 """The steps whose result names a backup."""
 
 
@@ -31,6 +31,7 @@ def summary(story: Timeline) -> list[tuple[str, str]]:
     choice: Mapping[str, Any] = (first.diagnosis.get("survivor") or {}) if first is not None else {}
     rows = [
         (_("outcome"), outcome_name(story.outcome) + story.shortfall),
+        *restore_rows(story),
         (_("survivor"), formatted("{}: {}", choice["name"], choice.get("why") or "") if choice.get("name") else ""),
         (_("what may be lost"), _lost(choice, first.diagnosis) if first is not None else ""),
         (_("downtime"), _outage(story)),

@@ -9,8 +9,9 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from fleetrecover.language import _
+from fleetrecover.language import _, formatted
 from fleetrecover.report.outcomes import shortfall
+from fleetrecover.util.timestamps import iso
 
 
 @dataclass(frozen=True)
@@ -56,6 +57,7 @@ class Session:
     plan: Mapping[str, Any] = field(default_factory=dict)
     report: Mapping[str, Any] = field(default_factory=dict)
     losses: Mapping[str, Any] = field(default_factory=dict)
+    restore: Mapping[str, Any] = field(default_factory=dict)  # a restore's `begin` and `end` records, merged
 
     @property
     def told(self) -> str:
@@ -85,6 +87,25 @@ class Timeline:
         return shortfall(len(report.get("members") or ()), len(report.get("missing") or report.get("left_out") or ()))
 
 
+def restore_rows(story: Timeline) -> list[tuple[str, str]]:
+    """Return the summary of a restore as (title, text) pairs; nothing for any other run."""
+    run = {key: value for session in story.sessions for key, value in session.restore.items()}
+    if not run:
+        return []
+    taken = _(", taken {time}", time=iso(run["taken"])) if run.get("taken") else ""
+    rows = [
+        (_("snapshot"), formatted("{}{}", run["snapshot"], taken)),
+        (_("what may be lost"), _("all writes after revision {revision}", revision=run.get("revision"))),
+    ]
+    if run.get("seconds_to_writable") is not None:
+        rows.append((_("writable"), _("{seconds:,.0f} s after the confirmation", seconds=run["seconds_to_writable"])))
+    if run.get("revision_after"):
+        rows.append(("revision", str(run["revision_after"]) + _(", raised by {bump:,}", bump=run.get("bump") or 0)))
+    if run.get("hash_equal"):
+        rows.append((_("content"), _("the same on all members, by its hash")))
+    return rows
+
+
 def tell(run: str, cluster: str, events: Iterable[Mapping[str, Any]]) -> Timeline:
     """Build the timeline of these events. Events before the first `begin` form a session of their own."""
     sessions: list[list[Mapping[str, Any]]] = []
@@ -112,6 +133,7 @@ def _session(events: list[Mapping[str, Any]]) -> Session:
         plan=begun.get("plan") or {},
         report=end.get("report") or {},
         losses=begun.get("losses") or {},
+        restore={**begun, **end} if begun.get("snapshot") else {},
     )
 
 

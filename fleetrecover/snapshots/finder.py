@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from fleetrecover.apply.events import Events
+from fleetrecover.facts import Survey
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.snapshots.bucket import DOWNLOADS, BucketStore, obtain_url
@@ -28,13 +29,14 @@ from fleetrecover.snapshots.transfer import Obtained, Progress
 
 @dataclass(frozen=True)
 class SnapshotFinder:
-    """Searches the nodes, the bucket and the directory `local`."""
+    """Searches the nodes, the bucket and the directory `local`. With `survey`, a name prefers that cluster's snapshot."""
 
     fleet: Fleet
     transport: Transport
     events: Events
     progress: Progress
     local: Path | None = None
+    survey: Survey | None = None
 
     def fetch(self, wanted: str, directory: Path, note: Mapping[str, Any] | None = None) -> tuple[str, Obtained]:
         """Return the name under which a run records the snapshot, and its file. `note` is the record of an open restore."""
@@ -48,7 +50,13 @@ class SnapshotFinder:
         if not found.rows:
             by_hash = re.fullmatch("[0-9a-f]{8,64}", name)  # only a download tells an object's hash
             found = list_snapshots(
-                fleet, transport, self.local, progress=progress, downloads=DOWNLOADS if by_hash else 0
+                fleet,
+                transport,
+                self.local,
+                progress=progress,
+                downloads=DOWNLOADS if by_hash else 0,
+                survey=self.survey,
+                losses=False,
             )
             name = listed = named_by_path(found, name, fleet.etcd.snapshots)
         if problem := bucket_problem(found):

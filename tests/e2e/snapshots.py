@@ -55,9 +55,9 @@ def saved(tool: Tool, name: str, *more: str) -> dict[str, Any]:
 
 
 def restored(tool: Tool, lab: Lab, wanted: str, *more: str) -> dict[str, Any]:
-    """`snapshot restore`, which must be good."""
+    """`snapshot restore`, which must be good. With `--dead`, the cluster is left degraded."""
     ran = tool.run("snapshot", "restore", wanted, "--yes", lab.name, "--json", *more)
-    assert ran.code == 0, f"{ran.err}\n{ran.out}"
+    assert ran.code == (10 if "--dead" in more else 0), f"{ran.err}\n{ran.out}"
     return ran.document
 
 

@@ -162,8 +162,8 @@ def test_each_command_of_the_pages(fleet: Fleet, tmp_path: Path) -> None:
         ("snapshot restore before-upgrade", "before-upgrade"),
         ("snapshot restore NAME", str(next(backups.glob("before-upgrade*")))),
     ):
-        typed(line, "snapshot", "restore", wanted, "--replace-living", "--dead", "etcd3", more=yes)
+        typed(line, "snapshot", "restore", wanted, "--replace-living", "--dead", "etcd3", more=yes, codes=(10,))
     lab.wipe("etcd2")
-    typed(f"snapshot restore {database}", more=("--dead", "etcd3", "--replace-living", *yes))
+    typed(f"snapshot restore {database}", more=("--dead", "etcd3", "--replace-living", *yes), codes=(10,))
     assert lab.client().count("/k/") == 20
     assert not left, "\n".join(sorted(left))

@@ -104,7 +104,7 @@ def test_a_host_that_a_restore_has_left_out_comes_back(fleet: Fleet) -> None:
     lab.etcdctl("etcd1", "role", "add", "reader")
     time.sleep(1)
     lab.power_off("etcd3")
-    restored(tool, lab, "before", "--dead", "etcd3", "--replace-living")
+    assert "cluster.yml" in restored(tool, lab, "before", "--dead", "etcd3,", "--replace-living")["next"]
     lab.power_on("etcd3")
     asked = tool.run("recover", "--yes", lab.name)
     assert asked.code == 12, asked.err

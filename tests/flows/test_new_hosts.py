@@ -44,9 +44,9 @@ def new_hosts(*runs, count=2):
     return survey(*(replace(each, host=replace(each.host, address=f"192.0.2.{n}")) for n, each in enumerate(nodes, 1)))
 
 
-def find(seen, attached=None, record="", **options):
-    notes = Notes()
-    finder = DefinitionFinder(seen.fleet, FakeTransport({"etcd2": {"file": record}}), notes, **options)
+def find(seen, attached=None, record="", system="Debian", **options):
+    notes, answers = Notes(), {"file": record, "operating-system": system}
+    finder = DefinitionFinder(seen.fleet, FakeTransport({"etcd1": answers, "etcd2": answers}), notes, **options)
     made = finder.definitions(seen, (), seen.nodes, lambda: attached or Attachments())
     assert finder.definitions(seen, (), seen.nodes, Attachments) == made, "the second survey uses the same source"
     return made, notes
@@ -159,3 +159,9 @@ def test_missing_certificates_and_images_are_named_for_each_host(tmp_path):
         in caught.value.message
     )
     assert "docker pull etcd:v3.5.9" in caught.value.hint
+
+
+def test_on_flatcar_the_data_is_where_rke_will_mount_it():
+    seen = new_hosts()
+    made, _ = find(seen, image="etcd:1", system='"Flatcar Container Linux by Kinvolk 3815.2.0 (Oklo)"')
+    assert data_places(seen, made)["etcd1"] == ("/opt/rke/var/lib/etcd", "")

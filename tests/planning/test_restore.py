@@ -12,6 +12,7 @@ from fleetrecover import steps as s
 from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import find_open_run
+from fleetrecover.commands.kubernetes import EncryptionKeys
 from fleetrecover.commands.restore import RestoreState, RestoreTool
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.docker.argv import from_argv
@@ -506,3 +507,44 @@ def test_a_host_without_a_container_keeps_its_peer_address() -> None:
     seen = otherwise(seen, "n3", host=replace(seen.node("n3").host, address="192.0.2.3"))
     [new] = [step for step in make(seen).steps if isinstance(step, s.StartNew)]
     assert "--initial-advertise-peer-urls=https://10.0.0.3:2380" in new.spec.argv
+
+
+ENCRYPTED = replace(CHOSEN, encrypted={"aescbc:old": 7, "aescbc:new": 2})
+
+
+def api_keys(*names: str) -> EncryptionKeys:
+    return EncryptionKeys("/e.yaml", frozenset(names))
+
+
+def test_a_key_that_one_api_server_lacks_is_refused_with_its_place_and_can_be_accepted() -> None:
+    keys = {"etcd1": api_keys("aescbc:new", "aescbc:old"), "etcd2": api_keys("aescbc:new", "aesgcm:old")}
+    with pytest.raises(Refused, match=r"7 objects .* on etcd2 lacks the encryption key aescbc:old;") as caught:
+        make(THREE, chosen=ENCRYPTED, api_keys=keys, zip_keys=frozenset({"aescbc:old"}))
+    assert all(part in caught.value.hint for part in ("the snapshot's zip", "/e.yaml", "--accept-missing-keys"))
+    assert any(
+        "aescbc:old" in note for note in make(THREE, chosen=ENCRYPTED, api_keys=keys, accept_missing_keys=True).notes
+    )
+
+
+@pytest.mark.parametrize(
+    ("keys", "warned"),
+    [
+        ({}, True),
+        ({"etcd1": EncryptionKeys("/e.yaml", None)}, True),
+        ({"etcd1": api_keys(*ENCRYPTED.encrypted)}, False),
+    ],
+)
+def test_keys_that_could_not_be_compared_are_named(keys: dict[str, EncryptionKeys], warned: bool) -> None:
+    assert any("could not be compared" in note for note in make(THREE, chosen=ENCRYPTED, api_keys=keys).notes) is warned
+
+
+def test_a_snapshot_above_the_quota_is_announced_and_a_new_container_gets_room() -> None:
+    large = replace(CHOSEN, size=3 << 30)
+    roomy = replace(THREE, nodes=tuple(replace(node, data=replace(node.data, free=1 << 40)) for node in THREE.nodes))
+    assert any("REJECT WRITES" in note for note in make(roomy, chosen=large).notes)
+    assert not any("REJECT WRITES" in note for note in make(roomy).notes)
+    empty = replace(roomy, nodes=tuple(replace(node, containers=()) for node in roomy.nodes))
+    made = {node.name: (node.containers[0].spec, ()) for node in roomy.nodes}
+    plan = make(empty, chosen=large, definitions=made)
+    quotas = {EtcdConfig.of(step.spec).quota_backend_bytes for step in plan.steps if isinstance(step, s.StartNew)}
+    assert quotas == {7 << 30} and not any("REJECT WRITES" in note for note in plan.notes)

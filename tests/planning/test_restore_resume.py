@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import copy
+from dataclasses import replace
 
 import pytest
 
-from tests.fakes.restore import broken
+from fleetrecover.planning.undo import make_undo
+from tests.fakes.restore import RUN, broken
 from tests.fakes.undo import picture
 
 
@@ -43,3 +45,18 @@ def test_after_every_effect(nodes: int, wiped: int, dead: int, without: int, wal
             resumed.do(resumed.undo())
             assert picture(resumed) == before, type(step).__name__
             assert resumed.running == beside
+
+
+@pytest.mark.parametrize(("wiped", "loses_quorum"), [(0, False), (2, True)])
+def test_the_undo_of_a_restore_warns_about_watchers_and_knows_what_it_returns_to(
+    wiped: int, loses_quorum: bool
+) -> None:
+    fleet = broken(3, wiped, 0, 0)
+    plan = fleet.plan(())
+    fleet.do([*plan.steps, *plan.closing.steps])
+    states = {
+        name: replace(state, note={**state.note, "available": not loses_quorum}) for name, state in fleet.states.items()
+    }
+    said = " ".join(make_undo(fleet.survey(), RUN, states).warnings)
+    assert "the revision goes back down" in said and "may have had no quorum" not in said
+    assert ("will lose quorum again" in said) is loses_quorum

@@ -221,6 +221,7 @@ def test_a_container_that_is_gone_is_told() -> None:
     there = node(1, log(1, [(2, 9)]), keeps=(kept(original=True),), containers=())
     assert u.make_undo(survey(there), RUN).gone == ("etcd1: container etcd",)
     assert u.make_undo(survey(replace(there, containers=(OWN,))), RUN).gone == ()
+    assert u.make_undo(survey(replace(there, containers=(container(id="anew"),))), RUN).gone == (), "RKE recreated it"
 
 
 def test_what_a_reseed_has_given_to_others_is_not_left_behind() -> None:

@@ -14,6 +14,7 @@ from fleetrecover.cli import root
 from fleetrecover.records.journal import Journal
 from fleetrecover.report import markdown
 from fleetrecover.report.html import render
+from fleetrecover.report.summary import kept, summary
 from fleetrecover.report.timeline import document, tell
 
 NASTY = "<script>alert(1)</script> & \"quoted\" 'too' [bold]x[/]"
@@ -181,3 +182,18 @@ def test_a_recovery_of_one_member_of_three_is_not_green() -> None:
     assert '<td class="doubt">unknown</td>' in render(story)
     assert "recovered (1 of 3 members)" in markdown.render(story)
     assert "| unknown | no force flag |" in markdown.render(story)
+
+
+def test_a_restore_is_summarised_by_its_snapshot_and_lists_only_backups() -> None:
+    start = begin(command="snapshot restore", survivor=None, snapshot="nightly", taken=86400.0, revision=77, bump=1000)
+    steps = [
+        event(kind, step=step, node="etcd1", seconds=0.1, detail=detail, error=None)
+        for step, detail in (("KeepData", "/kept/original"), ("AdoptRestored", "/var/lib/etcd"))
+        for kind in ("intent", "result")
+    ]
+    story = tell("r1", "prod", [start, *steps, event("end", outcome="restored", revision_after=1077, hash_equal=True)])
+    rows = dict(summary(story))
+    assert (rows["snapshot"], rows["revision"]) == ("nightly, taken 1970-01-02 00:00:00 UTC", "1077, raised by 1,000")
+    assert rows["what may be lost"] == "all writes after revision 77"
+    assert kept(story) == [("etcd1", "/kept/original")]
+    assert "survivor" not in render(story)

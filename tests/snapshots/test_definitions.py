@@ -11,7 +11,9 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.docker.argv import from_argv
+from fleetrecover.docker.rke import rke_container
 from fleetrecover.errors import FormatError
+from fleetrecover.inventory.rke_state import etcd_settings, has_encryption_key
 from fleetrecover.model import Host
 from fleetrecover.runtime import without_secrets
 from fleetrecover.snapshots import archive, definitions
@@ -19,7 +21,7 @@ from fleetrecover.snapshots.store import HostStore, LocalStore, obtain_copy, obt
 from fleetrecover.systemd.unit import UnitSpec
 from tests.fakes.local import LocalTransport
 from tests.fakes.nodes import FakeFleet
-from tests.snapshots.files import snapshot, zip_of
+from tests.snapshots.files import rke_state, snapshot, zip_of
 
 VERSION_1 = Path(__file__).with_name("members-1.json")
 
@@ -117,3 +119,17 @@ def test_a_bare_snapshots_sidecar_is_read_and_removed_with_it(tmp_path, on_host)
     assert obtain_copy(store, file, tmp_path).attachments.members == b"{}"
     store.remove([file])
     assert list(directory.iterdir()) == []
+
+
+def test_rkes_state_gives_repeated_flags_the_prefix_of_flatcar_and_the_names_of_keys() -> None:
+    state = json.loads(rke_state("etcd:1", {"10.0.0.1": "n1"}))
+    for side in state.values():
+        side["rkeConfig"]["services"]["etcd"]["extraArgsArray"] = {"log-outputs": ["stderr", "/log"]}
+        side["encryptionConfig"] = "providers:\n- aescbc:\n    keys:\n    - name: key-ab\n      secret: x\n"
+    settings = etcd_settings(state, "state")
+    plain, flatcar = (
+        rke_container(settings, "n1", "10.0.0.1", internal=False, system=s) for s in ("Debian", "Flatcar 4")
+    )
+    assert plain.command[-2:] == ("--log-outputs=stderr", "--log-outputs=/log")
+    assert [spec.binds[0].partition(":")[0] for spec in (plain, flatcar)] == ["/var/lib/etcd", "/opt/rke/var/lib/etcd"]
+    assert [has_encryption_key(json.dumps(state).encode(), name) for name in ("key-ab", "key-a")] == [True, False]

@@ -95,6 +95,7 @@ def save(
         print_json(saved_document(fleet.cluster, saved))
     else:
         print_saved(settings.out, saved)
+    finish = _("fix that, then finish the save: `fleetrecover snapshot save {name}`", name=saved.name)
     if saved.upload_error:
         raise StoppedPartWay(
             _(
@@ -102,14 +103,14 @@ def save(
                 saved=saved.name,
                 upload_error=saved.upload_error,
             ),
-            hint=_("after fixing that, take another: `fleetrecover snapshot save`"),
+            hint=finish,
         )
     missing = {node: why for node, why in saved.placed.items() if why}
     if missing:
         told = joined("; ", (formatted("{}: {}", node, why) for node, why in missing.items()))
         raise StoppedPartWay(
             _("the snapshot {saved} is good, but it is not on every node: {details}", saved=saved.name, details=told),
-            hint=_("after you fix that, `fleetrecover snapshot save` takes another"),
+            hint=finish,
         )
 
 
@@ -153,6 +154,10 @@ def restore(
     like: Like = None,
     image: Image = "",
     at: At = None,
+    accept_missing_keys: Annotated[
+        bool,
+        typer.Option("--accept-missing-keys", help=_("Restore although an API server lacks an encryption key of it.")),
+    ] = False,
     dry_run: Annotated[
         bool, typer.Option("--dry-run", help=_("Check the snapshot and show the plan, but change nothing."))
     ] = False,
@@ -164,7 +169,15 @@ def restore(
 
     names = recover_options(dead, None).dead
     wanted = RestoreOptions(
-        snapshot, names, local, replace_living, like, other_cluster, image, at=moment_of(at, "--at")
+        snapshot,
+        names,
+        local,
+        replace_living,
+        like,
+        other_cluster,
+        image,
+        at=moment_of(at, "--at"),
+        accept_missing_keys=accept_missing_keys,
     )
     with open_fleet() as (fleet, transport):
 
@@ -187,6 +200,8 @@ def restore(
         print_json(restored_document(fleet.cluster, report))
     else:
         print_restored(settings.out, report, whole=settings.verbose)
+    if report.next or not report.verification.ok:
+        raise typer.Exit(Degraded.code)
 
 
 @app.command()
