@@ -27,6 +27,20 @@ class SnapshotSeen:
 
 
 @dataclass(frozen=True)
+class HistoryReach:
+    """The oldest snapshot that a WAL is known to reach back to, or "" if there is none. Times are in Unix seconds.
+
+    `wal_since` is a time from which on the WAL has every entry. `is_new` means that it has them all, but the latest
+    snapshot is from before a restore or a revision bump.
+    """
+
+    snapshot: str
+    taken: float
+    wal_since: float
+    is_new: bool = False
+
+
+@dataclass(frozen=True)
 class Observed:
     """The survey, its conclusion, and the facts that only `check` collects.
 
@@ -39,6 +53,7 @@ class Observed:
     images: Mapping[str, Mapping[str, str | None]] = field(default_factory=dict)
     snapshots: tuple[SnapshotSeen, ...] = ()
     snapshots_problem: str = ""
+    history: HistoryReach | None = None
 
     @property
     def findings(self) -> tuple[Finding, ...]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fleetrecover.checks.base import Check, Observed
+from fleetrecover.checks.base import Check, HistoryReach, Observed
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, codes_of
 from fleetrecover.language import N_, _, joined
 from fleetrecover.util.timestamps import seconds
@@ -51,6 +51,33 @@ SNAPSHOT_OLD = FindingType(
     check="snapshots",
 )
 
+_HISTORY = FindingType(
+    "history-reach",
+    Severity.INFO,
+    N_("the history reaches back at least {hours:,.1f} h, to snapshot {name}"),
+    "",
+    check="snapshots",
+)
+
+_HISTORY_GAP = FindingType(
+    "history-gap",
+    Severity.INFO,
+    N_(
+        "the WAL covers about {hours:,.1f} h and no longer reaches the latest snapshot, so the history begins at the "
+        "last compaction. `fleetrecover snapshot schedule --every {every}m` closes the gap"
+    ),
+    "",
+    check="snapshots",
+)
+
+_NEW_HISTORY = _HISTORY_GAP.variant(
+    N_(
+        "the latest snapshot is from before a restore or revision bump, so the history begins at the last compaction. "
+        "`fleetrecover snapshot save` starts a new one"
+    ),
+    "",
+)
+
 CODES = codes_of("snapshots")
 
 
@@ -79,6 +106,17 @@ def find(observed: Observed) -> Iterator[Finding]:
     age = (seconds(observed.survey.taken_at) or 0.0) - (newest.taken or 0.0)
     if age > OLDEST:
         yield SNAPSHOT_OLD.on(None, name=newest.name, host=newest.node, hours=age / 3600)
+    if observed.history is not None:
+        yield _history(observed.history, seconds(observed.survey.taken_at) or 0.0)
+
+
+def _history(reach: HistoryReach, now: float) -> Finding:
+    if reach.snapshot:
+        return _HISTORY.on(None, name=reach.snapshot, hours=max(0.0, now - reach.taken) / 3600)
+    covered = max(0.0, now - reach.wal_since)
+    # Half of it leaves room for a busier day.
+    gap = _HISTORY_GAP.on(None, hours=covered / 3600, every=max(5, int(covered / 120)))
+    return _NEW_HISTORY.on(None) if reach.is_new else gap
 
 
 CHECK = Check("snapshots", _("a recent snapshot"), find, CODES)

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from fleetrecover import limits
-from fleetrecover.checks.base import Observed, SnapshotSeen
+from fleetrecover.checks.base import HistoryReach, Observed, SnapshotSeen
 from fleetrecover.checks.image import wanted_images
 from fleetrecover.checks.table import CheckReport, check_all
 from fleetrecover.checks.without import without as judge_without
@@ -29,6 +29,7 @@ from fleetrecover.snapshots import schedule
 from fleetrecover.snapshots.advice import reachable
 from fleetrecover.snapshots.catalogue import S3, Catalogue, SnapshotState
 from fleetrecover.snapshots.listing import bucket_problem, list_snapshots
+from fleetrecover.snapshots.reach import history_reach
 from fleetrecover.survey.reader import NodeReader
 
 AT_ONCE = 8
@@ -56,8 +57,9 @@ def observe(fleet: Fleet, transport: Transport, survey: Survey, conclusion: Conc
     bare = Observed(survey, conclusion)
     there = reachable(fleet, survey)
     images = _images(there, transport, survey, wanted_images(bare))
-    snapshots, problem = _snapshots(there, transport, survey) if there.hosts else ((), _("no host was reached"))
-    return Observed(survey, conclusion, images, snapshots, problem)
+    if not there.hosts:
+        return Observed(survey, conclusion, images, (), _("no host was reached"))
+    return Observed(survey, conclusion, images, *_snapshots(there, transport, survey))
 
 
 def _images(
@@ -76,18 +78,20 @@ def _images(
     return {name: images for name, images in found.items() if not isinstance(images, RemoteError)}
 
 
-def _snapshots(fleet: Fleet, transport: Transport, survey: Survey) -> tuple[tuple[SnapshotSeen, ...], str]:
-    """Return each host's latest snapshot and schedule problem, and the reason if no snapshot could be listed."""
+def _snapshots(
+    fleet: Fleet, transport: Transport, survey: Survey
+) -> tuple[tuple[SnapshotSeen, ...], str, HistoryReach | None]:
+    """Return each host's latest snapshot and schedule problem, why none could be listed, and the reach of the history."""
     try:
         found = list_snapshots(fleet, transport, survey=survey, newest=NEWEST, losses=False)
         late = {row.node: row.problem for row in schedule.status(fleet, transport) if row.status is not None}
     except FleetRecoverError as error:
-        return (), error.message
+        return (), error.message, None
     seen = _newest(found)
     rows = [replace(seen.get(h.name, SnapshotSeen(h.name)), late=late.get(h.name, "")) for h in fleet.hosts]
     rows += [row for place, row in seen.items() if place.startswith(S3)]
     unread = joined("; ", (why for _, why in found.problems))
-    return tuple(rows), bucket_problem(found) if seen else unread
+    return tuple(rows), bucket_problem(found) if seen else unread, history_reach(survey, transport, found)
 
 
 def _newest(catalogue: Catalogue) -> dict[str, SnapshotSeen]:

@@ -38,8 +38,9 @@ from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Transport
 from fleetrecover.snapshots.archive import base_name
 from fleetrecover.snapshots.bucket import BucketStore
-from fleetrecover.snapshots.catalogue import AHEAD, SnapshotCopy, SnapshotRow
-from fleetrecover.snapshots.listing import hosts_by_name, list_snapshots
+from fleetrecover.snapshots.catalogue import AHEAD, SnapshotRow
+from fleetrecover.snapshots.listing import hosts_by_name
+from fleetrecover.snapshots.reach import snapshots_by_name, wal_files
 from fleetrecover.snapshots.save import source_of, take
 from fleetrecover.snapshots.store import obtain
 from fleetrecover.snapshots.transfer import Obtained, Progress, fetch, look_inside, sha256_of
@@ -161,7 +162,7 @@ class HistoryReader:
                 write_database(empty := io.BytesIO(), {b"key": (), b"meta": ()})
                 if found := self._try(lambda: self._replayed(self._load(empty, ""), "", secured), "", {}):
                     return found
-            stored = self._snapshots()
+            stored = snapshots_by_name(self.survey, self.transport)
             older = [row for row in stored if row.first.mtime < secured.created]
             unpaired = {base_name(row.names[0]): _("the WAL does not reach back to it") for row in older}
             for row in (*stored[len(older) :], *older[-1:]):
@@ -236,15 +237,6 @@ class HistoryReader:
 
         return History(self.index, self.rows, counted, name)
 
-    def _snapshots(self) -> list[SnapshotRow]:
-        """List the snapshots by name without opening them, oldest first."""
-        there = replace(self.survey.fleet, hosts=tuple(each.host for each in self.survey.nodes if each.reachable))
-        copies: dict[str, list[SnapshotCopy]] = {}
-        for row in list_snapshots(there, self.transport, downloads=0, inspects=False).rows:
-            copies.setdefault(base_name(row.first.name), []).append(row.first)
-        rows = (SnapshotRow(tuple(sorted(each, key=lambda file: file.mtime))) for each in copies.values())
-        return sorted(rows, key=lambda row: row.first.mtime)
-
     def _paired(self, row: SnapshotRow, secured: _SecuredWal) -> OpenHistory:
         fleet = self.survey.fleet
         self.events.note(_("reading snapshot {name}", name=base_name(row.names[0])))
@@ -259,17 +251,12 @@ class HistoryReader:
         """Read a member's database in place: its facts, and digests of its last writes. Raises FormatError."""
         reader = NodeReader(node.host, self.transport)
         for __ in range(_ATTEMPTS):
-            file = next((each for each in self._files(node) if each.path.endswith("/snap/db")), None)
+            file = next((each for each in wal_files(node, self.transport) if each.path.endswith("/snap/db")), None)
             if file is None:
                 raise FormatError(_("database is missing"), source=node.name)
             with suppress(FormatError):  # etcd may have reused a page meanwhile
                 return read_remote_db(reader, file), read_last_writes(reader, file.path)
         raise FormatError(_("its database cannot be read"), source=node.name)
-
-    def _files(self, node: NodeFacts) -> tuple[probes.WalFile, ...]:
-        assert node.data is not None
-        listing = probes.member_files(posixpath.join(node.data.real, "member"), node.data.wal)
-        return NodeReader(node.host, self.transport).read(listing)
 
     def _is_uncompacted(self, revision: int) -> bool:
         node = next((each for each in self.survey.healthy if each.has_member), None)
@@ -310,11 +297,11 @@ class HistoryReader:
     def _rank(self, node: NodeFacts) -> int:
         if not self.survey.healthy:
             return -self._database(node)[0].consistent_index
-        return wal.first_index(posixpath.basename(each.path) for each in self._files(node))
+        return wal.first_index(posixpath.basename(each.path) for each in wal_files(node, self.transport))
 
     def _copy(self, node: NodeFacts, directory: Path) -> _SecuredWal:
         db, last_writes = self._database(node)  # first, so that the WAL has everything that the database has applied
-        segments = [each for each in self._files(node) if wal.parse_name(posixpath.basename(each.path))]
+        segments = [each for each in wal_files(node, self.transport) if wal.parse_name(posixpath.basename(each.path))]
         segments = sorted(segments, key=lambda each: each.path)[-bounds.LOG_SEGMENTS :]
         self.events.note(_("copying the WAL of {node}", node=node.name))
         reader = NodeReader(node.host, self.transport)

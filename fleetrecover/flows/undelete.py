@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
-from functools import partial
+from functools import cached_property, partial
 from typing import Any
 
 from fleetrecover import limits
@@ -24,6 +24,7 @@ from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.commands import history as commands
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.etcdctl import Etcdctl
+from fleetrecover.commands.kubernetes import EncryptionKeys, encryption_keys
 from fleetrecover.diagnosis.advice import refuse_without_rights
 from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import CheckFailed, Refused, StoppedPartWay
@@ -40,7 +41,7 @@ from fleetrecover.flows.session import (
     unless_held,
 )
 from fleetrecover.language import _, counted
-from fleetrecover.model import Fleet, Transport
+from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning.undelete import (
     UndeletePlan,
     Wanted,
@@ -49,9 +50,10 @@ from fleetrecover.planning.undelete import (
     plan_undelete,
     refuse_terminating,
 )
-from fleetrecover.remote import READ_POLICY
+from fleetrecover.remote import READ_POLICY, look_at
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.finder import SnapshotFinder
+from fleetrecover.snapshots.kubernetes import encryption_key
 from fleetrecover.snapshots.transfer import Progress, silent
 from fleetrecover.survey.collect import running_container, take_survey
 from fleetrecover.survey.reader import NodeReader
@@ -203,12 +205,30 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
     def report(self, plan: UndeletePlan, outcome: str) -> UndeleteReport:
         return UndeleteReport(plan, self.history.dated(self.revision), self.history.source, outcome)
 
+    @cached_property
+    def api_keys(self) -> list[frozenset[str]]:
+        """The names of each API server's encryption keys, where they can be read."""
+
+        def read(host: Host) -> EncryptionKeys | None:
+            probe = encryption_keys(runtime_of(self.means.fleet, host).cli)
+            return NodeReader(host, self.means.transport).read(probe)
+
+        found = look_at([node.host for node in self.survey.nodes if node.accessible], read).values()
+        known = [each.names for each in found if isinstance(each, EncryptionKeys) and each.names is not None]
+        if not known:
+            self.means.events.note(_("some objects are encrypted, and no API server's keys could be read to compare"))
+        return known
+
+    def missing_key(self, value: bytes) -> str:
+        name = encryption_key(value)
+        return name if name and any(name not in names for names in self.api_keys) else ""
+
     def look(self, agreed: Observation[UndeletePlan] | None) -> Observation[UndeletePlan] | NothingToDo[UndeleteReport]:
         survey = self.survey if agreed is None else _survey(self.means)
         if {each.cluster_id for each in survey.serving} != {each.cluster_id for each in self.survey.serving}:
             raise Refused(CHANGED, hint=_("run the same command again"))
         member = _Member(survey, self.means.transport, survey.healthy[0])
-        plan = plan_undelete(self.history.keys, self.options.wanted, self.revision, member, lambda value: "")
+        plan = plan_undelete(self.history.keys, self.options.wanted, self.revision, member, self.missing_key)
         if not (plan.writes or plan.existing or plan.left_out):
             raise Refused(
                 _(

@@ -69,6 +69,7 @@ class SnapshotCopy:
     notes: tuple[str, ...] = ()
     members: tuple[Member, ...] = ()
     foreign: bool = False
+    index: int = 0  # the last entry that it has applied
 
     @property
     def where(self) -> str:

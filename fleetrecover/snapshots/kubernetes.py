@@ -23,6 +23,12 @@ class KubernetesContent:
     encrypted: Mapping[str, int]
 
 
+def encryption_key(value: bytes) -> str:
+    """Return the `PROVIDER:KEY-NAME` that encrypts a value; empty if it is not encrypted."""
+    match = _ENCRYPTED.match(value)
+    return f"{match[1].decode()}:{match[2].decode()}" if match else ""
+
+
 def read_content(path: Path) -> KubernetesContent:
     """Read every stored value of a database. Raises FormatError."""
     renewed: float | None = None
@@ -35,8 +41,8 @@ def read_content(path: Path) -> KubernetesContent:
                 found = protobuf.message(row, {1: protobuf.BYTES, 5: protobuf.BYTES}, source=path.name)
                 key, value = protobuf.content(found, 1), protobuf.content(found, 5)
                 renewed = renew_time(key, value) or renewed
-                if match := _ENCRYPTED.match(value):
-                    encrypted[key] = f"{match[1].decode()}:{match[2].decode()}"
+                if used := encryption_key(value):
+                    encrypted[key] = used
                 else:  # The rows are in order of revision, so this one replaces or deletes the object.
                     encrypted.pop(key, None)
     return KubernetesContent(renewed, Counter(encrypted.values()))

@@ -339,5 +339,6 @@ class HostStore:
             db.auth_enabled,
             reasons.get(state, ""),
             members=db.members,
+            index=db.consistent_index,
         )
         return with_content(row, content)

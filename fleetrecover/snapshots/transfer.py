@@ -153,6 +153,7 @@ def with_content(found: SnapshotCopy, content: Content) -> SnapshotCopy:
         reason=content.reason,
         notes=content.notes,
         members=content.members,
+        index=content.index,
     )
 
 

@@ -150,11 +150,13 @@ def test_a_moment_before_the_wal_is_refused_and_taken_from_the_snapshot_alone(fl
     lab, tool = fleet(1, "3.5.16")
     written = lab.client().fill("/app/", 20)
     saved(tool, "old")
+    assert "the history reaches back at least 0.0 h, to snapshot old" in tool.run("check").out
     before = lab.client().revision()
     lab.client().delete("/app/")
     lab.client().compact()
     saved(tool, "emptied")
     restored(tool, lab, "emptied", "--replace-living")
+    assert "starts a new one" in tool.run("check").out
     lab.client().fill("/live/", 5)
     lab.client().delete("/live/")
 
@@ -197,3 +199,22 @@ def test_the_lab_offers_a_deletion_to_practise_on(fleet):
     lab, tool = fleet(1, "3.5.16")
     BREAKAGES["delete"](lab, "etcd1")
     assert typed(tool, lab, document(tool, "history")["next"])["created"] == lab.client().count("/shop/") == 100
+
+
+@SLOW
+def test_check_suggests_a_shorter_interval_once_the_wal_has_been_purged(fleet):
+    lab, tool = fleet(1, "3.5.16")
+    lab.client().fill("/app/", 20)
+    saved(tool, "old")
+    before = lab.client().revision()
+    lab.client().delete("/app/")
+    for _ in range(70):
+        lab.client().put("/filler", "x" * 1_000_000)
+    lab.client().compact()
+    lab.shell("etcd1", "rm /var/lib/etcd/member/wal/0000000000000000-*.wal")  # as etcd's purge does
+    assert "snapshot schedule --every 5m" in tool.run("check").out
+    refused = tool.run("undelete", "--prefix", "/app/", "--at", str(before), "--yes", lab.name)
+    assert refused.code == 20 and "old does not pair with the WAL" in refused.err
+    assert typed(tool, lab, refused.err.split("`")[-2])["created"] == 20
+    saved(tool, "new")
+    assert "to snapshot new" in tool.run("check").out
