@@ -115,6 +115,8 @@ CALLED = 20.0
 """Making a member start an election. It must first connect to the others, which takes a few seconds at most."""
 MEMBER_CHANGE = 10
 """One `member add`, `remove`, `update` or `promote`."""
+DEFRAGMENT = 1800
+"""Compacting or defragmenting one member's database, which reports no progress."""
 HASH = 1800
 """`hashkv`, which reads the whole database and reports no progress: 8 GB at 4.5 MB a second."""
 HASH_KEYS = 3000.0

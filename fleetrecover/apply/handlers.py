@@ -24,6 +24,7 @@ RECOVER: Handlers = {
     s.RemoveMember: membership.remove_member,
     s.UpdateMember: membership.update_member,
     s.DisarmAlarm: membership.disarm_alarm,
+    s.FreeSpace: membership.free_space,
     s.AddMember: membership.add_member,
     s.Join: membership.start_joiner,
     s.Promote: membership.promote,

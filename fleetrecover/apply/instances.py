@@ -10,25 +10,15 @@ from fleetrecover.apply.driver import Driver, scrubbed
 from fleetrecover.commands.base import Action
 from fleetrecover.diagnosis.advice import on_host
 from fleetrecover.errors import Unsupported
+from fleetrecover.etcd.output import FATAL, STACK_LINES, plain_line, without_stacks
 from fleetrecover.facts import Definition
 from fleetrecover.language import _, formatted, joined
 from fleetrecover.runtime import InstanceState
 
 SAID_LINES = 20
 """The number of final log lines searched for the cause of a failure, not counting stack traces."""
-STACK_LINES = 1000
-"""The number of extra lines fetched, so that the line before a stack trace is included."""
-
-
-FATAL = re.compile(r'"level":"(?:fatal|panic)"|(?:^|\s)C \||\bpanic:|\bfatal error:')
-"""The marks of a fatal error in JSON logs (3.4 and later), in capnslog (before 3.4) and from the Go runtime."""
 _GRAVE = re.compile(FATAL.pattern + r'|"level":"error"|(?:^|\s)E \||no such file|permission denied|refused to start')
 """Fatal errors, and errors that etcd may survive."""
-_STACK = re.compile(
-    r"(?:\S+ std(?:out|err) [FP](?: |$))?"  # a pod's log file has this before each line
-    r"(?:|goroutine \d+ .*:|created by .*|\[signal .*|[\w./*()%@\[\]-]+\([^()]*\)|\s*\S+\.(?:go|s):\d+(?: .*0x\w+)?)"
-)
-"""A line of a Go stack trace."""
 
 
 def instance_state(driver: Driver, node: str, name: str) -> InstanceState | None:
@@ -44,14 +34,14 @@ def ssh_command(driver: Driver, node: str, command: str) -> str:
 def last_lines(driver: Driver, node: str, container: str) -> list[str]:
     """Return the last lines of a container's log, without stack traces and secrets."""
     log = driver.try_read(node, driver.rt(node).logs(container, SAID_LINES + STACK_LINES)) or ""
-    return [line for line in scrubbed(driver.survey, log).splitlines() if not _STACK.fullmatch(line)][-SAID_LINES:]
+    return without_stacks(scrubbed(driver.survey, log))[-SAID_LINES:]
 
 
 def describe_instance(driver: Driver, node: str, container: str) -> str:
     """Describe a container for an error message: its state, and its fatal log line or else its last five lines."""
     state, lines = instance_state(driver, node, container), last_lines(driver, node, container)
     fatal = [line for line in lines if FATAL.search(line)]
-    said = fatal[-1].strip()[:600] if fatal else "\n".join(lines[-5:]).strip()[-600:]
+    said = plain_line(fatal[-1]) if fatal else "\n".join(lines[-5:]).strip()[-600:]
     status = state.status if state else "gone"
     return _(
         "{noun} {container} is {status}; last log output: {details}",
@@ -70,7 +60,7 @@ def describe_member(driver: Driver, node: str) -> str:
     reason, rest = reason_of(lines)
     told = [
         _("{noun} {container} is {status}", noun=driver.rt(node).hand.noun, container=container, status=status)
-        + (formatted(": {}", reason) if reason else ""),
+        + (formatted(": {}", plain_line(reason)) if reason else ""),
         *rest[-2:],
     ]
     return joined("\n", (formatted("  {}: {}", node, line.strip()[:300]) for line in told))

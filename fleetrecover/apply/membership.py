@@ -14,7 +14,7 @@ from fleetrecover.apply.driver import Driver, member_with
 from fleetrecover.apply.instances import describe_instance, instance_state, launch
 from fleetrecover.apply.waiting import failure_check, wait, wait_healthy
 from fleetrecover.cluster.members import own_id
-from fleetrecover.commands import actions, probes
+from fleetrecover.commands import actions, probes, space
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.etcdctl import REFUSED, UNHEALTHY, Etcdctl
 from fleetrecover.diagnosis.advice import to_give_url
@@ -121,13 +121,46 @@ def update_member(driver: Driver, step: s.UpdateMember) -> str:
 
 def disarm_alarm(driver: Driver, step: s.DisarmAlarm) -> str:
     """Disarm the alarms. The request may time out while the members elect a leader, so it is repeated."""
-    ctl = driver.ctl(step.node)
+    disarm(driver, step, driver.ctl(step.node))
+    return "CORRUPT"
+
+
+def disarm(driver: Driver, step: s.Step, ctl: Etcdctl) -> None:
+    """Disarm every alarm through `ctl`."""
 
     def disarmed() -> bool:
         return driver.try_read(step.node, ctl.alarms()) == ()
 
     retry_change(driver, MEMBER_ADD_POLICY, lambda: driver.act(step, ctl.disarm(), look=disarmed), disarmed)
-    return "CORRUPT"
+
+
+def shrink(driver: Driver, step: s.Step, ctl: Etcdctl) -> int:
+    """Compact and defragment the database behind `ctl`, and return its new size in bytes."""
+    revision = driver.read(step.node, ctl.status(insist=True)).header.revision
+    driver.act(step, space.compact(ctl, revision))
+    driver.act(step, space.defragment(ctl))
+    return driver.read(step.node, ctl.status(insist=True)).db_size
+
+
+def free_space(driver: Driver, step: s.FreeSpace) -> str:
+    """Shrink a member's database, and disarm the alarm NOSPACE after the last one."""
+    wait_healthy(driver, step.node, driver.container(step.node))
+    ctl = driver.ctl(step.node)
+    size = shrink(driver, step, ctl)
+    if size >= step.quota > 0:
+        raise CommandFailed(
+            step.node,
+            _(
+                "the database still has {size:,.0f} MB, and its quota is {quota:,.0f} MB",
+                size=size / 1e6,
+                quota=step.quota / 1e6,
+            ),
+            exit_code=0,
+            hint=_("delete keys or raise --quota-backend-bytes, then run the same command again"),
+        )
+    if step.last:
+        disarm(driver, step, ctl)
+    return _("{size:,.0f} MB", size=size / 1e6)
 
 
 def add_member(driver: Driver, step: s.AddMember) -> str:

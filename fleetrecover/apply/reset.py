@@ -8,8 +8,9 @@ from functools import partial
 from fleetrecover import steps as s
 from fleetrecover.apply.bump import bump_running, bumped_proof
 from fleetrecover.apply.driver import Driver
-from fleetrecover.apply.isolated_access import launch_isolated
+from fleetrecover.apply.isolated_access import isolated_ctl, launch_isolated
 from fleetrecover.apply.isolation import await_proof
+from fleetrecover.apply.membership import shrink
 from fleetrecover.commands import actions, probes
 from fleetrecover.errors import CommandFailed
 from fleetrecover.language import _
@@ -49,6 +50,9 @@ def reset_in_isolation(driver: Driver, step: s.Quarantine) -> str:
     before = [remove, actions.rename_part(step.paths, "work", "booted")]
     launch_isolated(driver, step, step.container, step.spec, before)
     proof = await_proof(driver, step)
+    if step.shrinks:
+        shrink(driver, step, isolated_ctl(driver, step.node, step.container))
+        proof = await_proof(driver, step)
     if step.bump:
         boot = partial(launch_isolated, driver, step, step.container, step.spec)
         bumped = bump_running(driver, step, step.container, "booted", step.bump, boot)

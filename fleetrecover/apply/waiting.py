@@ -8,10 +8,11 @@ from typing import Any, TypeVar
 from fleetrecover import limits
 from fleetrecover import steps as s
 from fleetrecover.apply.driver import Driver
-from fleetrecover.apply.instances import FATAL, describe_instance, instance_state, last_lines, ssh_command
+from fleetrecover.apply.instances import describe_instance, instance_state, last_lines, ssh_command
 from fleetrecover.commands import activity, election
 from fleetrecover.commands.election import ElectionCandidate
 from fleetrecover.errors import FormatError, RemoteError
+from fleetrecover.etcd.output import FATAL
 from fleetrecover.language import _, formatted
 from fleetrecover.remote import WaitTimeout, look_at, wait_until
 

@@ -9,7 +9,7 @@ from fleetrecover.cluster.instances import own_container
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, codes_of
 from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.language import N_, _, joined
-from fleetrecover.runtime import runtime_of
+from fleetrecover.runtime import manual, runtime_of
 
 IMAGE_MISSING = FindingType(
     "image-missing",
@@ -52,7 +52,7 @@ def find(observed: Observed) -> Iterator[Finding]:
             continue
         donors = [name for name, images in observed.images.items() if images.get(own.image)]
         fleet = observed.survey.fleet
-        pull = OnHost(fleet, node.host, runtime_of(fleet, node.host).hand.get_image(own.image))
+        pull = OnHost(fleet, node.host, manual.pull_image(runtime_of(fleet, node.host).hand, own.image))
         if donors:
             yield IMAGE_ON_OTHER_HOST.on(node.name, image=own.image, pull=pull, donor=donors[0])
         else:

@@ -116,6 +116,23 @@ def _check_method(method: str) -> None:
         )
 
 
+Like = Annotated[
+    Path | None,
+    typer.Option(
+        "--like", metavar="FILE", help=_("If no node has an etcd: `docker inspect` of one, or RKE's cluster.rkestate.")
+    ),
+]
+Image = Annotated[
+    str,
+    typer.Option(
+        "--image",
+        metavar="IMAGE",
+        help=_("If no node has an etcd: the image of the new containers."),
+        show_default=False,
+    ),
+]
+
+
 def recover_options(
     dead: Sequence[str] | None,
     survivor: str | None,
@@ -126,6 +143,8 @@ def recover_options(
     keep_revision: bool = False,
     base: str | None = None,
     accept_damage: bool = False,
+    like: Path | None = None,
+    image: str = "",
 ) -> RecoverOptions:
     """Validate the options and return them as RecoverOptions. Raises UsageError."""
     from fleetrecover.cluster.options import AUTO, RecoverOptions
@@ -148,4 +167,6 @@ def recover_options(
         keep_revision=keep_revision,
         base=base,
         accept_damage=accept_damage,
+        like=str(like) if like is not None else None,
+        image=image,
     )

@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 
 from fleetrecover.cluster.bumps import rewound
 from fleetrecover.cluster.lineage import reset_kept_all_writes, reset_that_lost_writes
+from fleetrecover.cluster.members import addresses_of, host_of_url, own_id
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.replica import (
     By,
@@ -22,7 +23,7 @@ from fleetrecover.cluster.replica import (
 from fleetrecover.cluster.run_data import read_from_backup
 from fleetrecover.cluster.runs import ActiveRun, run_of
 from fleetrecover.etcd.membership import hex_id
-from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.facts import NodeFacts, Problem, Survey
 from fleetrecover.language import _, formatted, joined, ngettext
 from fleetrecover.util.timestamps import iso
 
@@ -295,3 +296,57 @@ def best_history(sides: Sequence[History]) -> History | None:
     order = sorted(sides, key=rank, reverse=True)
     level = len(order) > 1 and rank(order[0]) == rank(order[1])
     return None if level else order[0]
+
+
+def survivor_in(side: History) -> NodeFacts | None:
+    """Return the node to name with `--survivor` to keep a side: a healthy one, else the voter with the latest WAL."""
+    healthy = [node for node in side.nodes if node.healthy]
+    voters = [
+        (node.log.last, node)
+        for node in side.nodes
+        if node.log is not None and node.log.node_id in node.log.configuration_at_end.voters
+    ]
+    return healthy[0] if healthy else max(voters, key=lambda pair: pair[0], default=(None, None))[1]
+
+
+def can_give_up(survey: Survey, kept: History, other: History) -> bool:
+    """Return whether `recover` may fence and replace the side `other` in order to keep `kept`.
+
+    A side that has a leader may be someone else's cluster, of which the inventory lists a host by mistake. It counts as
+    ours only if that leader and all its members are in the inventory, and the two sides claim a host in common.
+    """
+    if kept.empty and not other.empty:
+        return False
+    leaders = {node.status.leader_id for node in other.nodes if node.status is not None} - {0}
+    if not leaders or not leaders <= {own_id(node) for node in other.nodes}:
+        return not leaders
+    theirs = _claimed_hosts(survey, other)
+    return None not in theirs and bool(theirs & _claimed_hosts(survey, kept))
+
+
+def _claimed_hosts(survey: Survey, side: History) -> set[str | None]:
+    """Return a side's hosts and those of its members. None stands for a member outside the inventory."""
+    claimed: set[str | None] = {node.name for node in side.nodes}
+    for node in side.nodes:
+        listed = node.members or (node.log.configuration_at_end.members if node.log is not None else ())
+        for member in (each for each in listed if each.id != own_id(node)):
+            named = {host_of_url(url) for url in member.peer_urls}
+            claimed.add(next((each.name for each in survey.nodes if named & addresses_of(each)), None))
+    return claimed
+
+
+def without_data_of(survey: Survey, hosts: Collection[str]) -> Survey:
+    """Return the survey as if these hosts' data were unusable, so that a plan fences them, backs it up and replaces it."""
+    if not hosts:
+        return survey
+    problem = Problem("missing", _("--survivor gives its data up"))
+
+    def blank(node: NodeFacts) -> NodeFacts:
+        silent = replace(node, status=None, status_problem=None, members=None, alarms=None, check=None, pair=None)
+        return replace(silent, log=None, log_problem=problem, db=None, db_problem=problem)
+
+    return replace(
+        survey,
+        nodes=tuple(blank(node) if node.name in hosts else node for node in survey.nodes),
+        decided={name: at for name, at in survey.decided.items() if name not in hosts},
+    )

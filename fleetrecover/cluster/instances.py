@@ -11,8 +11,9 @@ import re
 from collections.abc import Sequence
 
 from fleetrecover import runtime
-from fleetrecover.cluster.members import ClusterMember, member_name, members_of, own_id, peer_address
+from fleetrecover.cluster.members import ClusterMember, live_seats, member_name, members_of, own_id, peer_address
 from fleetrecover.commands.evidence import CertificateFiles
+from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import KEPT_INFIX, Container, Definition, NodeFacts, Role, Survey, set_aside_by
 from fleetrecover.language import formatted
 from fleetrecover.model import Fleet, Host
@@ -96,6 +97,39 @@ def derived(
         return runtime.MemberIdentity(name, address, node.hostname)
 
     return runtime.runtime_of(survey.fleet, node.host).as_member(model, hostname, identity)
+
+
+def model_for(survey: Survey, node: NodeFacts) -> NodeFacts | None:
+    """Return the node whose etcd is the template for a missing one: preferably of the same runtime, then one with data."""
+    able = [other for other in survey.nodes if other is not node and own_container(survey, other) is not None]
+    kind = runtime.kind_of(survey.fleet, node.host)
+    alike = [other for other in able if runtime.kind_of(survey.fleet, other.host) == kind]
+    return min(alike or able, key=lambda other: other.data is not None and not other.data.has_member, default=None)
+
+
+def derived_instance(survey: Survey, node: NodeFacts) -> Container | None:
+    """Return the instance that a host without one would get from another's; None if there is none to adapt."""
+    model, rt = model_for(survey, node), runtime.runtime_of(survey.fleet, node.host)
+    own = own_container(survey, model) if model is not None else None
+    if model is None or own is None or own.spec is None or own.config is None or own.config.opaque:
+        return None
+    if type(rt) is not type(runtime.runtime_of(survey.fleet, model.host)) or rt.within(own.spec):
+        return None
+    best = max((each.log for each in survey.nodes if each.log is not None), key=lambda log: log.last, default=None)
+    seats = live_seats(survey, survey.healthy) or (members_of(survey, best.configuration_at_end) if best else ())
+    try:
+        return future_instance(survey, node, derived(survey, seats, node, own.spec, model.hostname)[0], own.image_id)
+    except FleetRecoverError:
+        return None  # the planner reports why
+
+
+def future_instance(survey: Survey, node: NodeFacts, spec: Definition, image_id: str = "") -> Container:
+    """Return the facts of a stopped instance that is yet to be created from a definition. It has no id."""
+    config = runtime.runtime_of(survey.fleet, node.host).config(spec)
+    data = node.data.path if node.data is not None else None
+    return Container(
+        "", own_name(survey, node), "created", spec.image, image_id, "no", "host", {}, 0, "", config, data, spec=spec
+    )
 
 
 def ambiguous_instances(fleet: Fleet, node: NodeFacts) -> tuple[Container, ...]:

@@ -41,5 +41,7 @@ class RecoverOptions:
     keep_revision: bool = False  # do not raise the revision, even if acknowledged writes may be missing
     base: str | None = None  # a snapshot file on the bastion, to pair with a damaged member's WAL
     accept_damage: bool = False  # use a pair even though data is known to be missing from it
+    like: str | None = field(default=None, kw_only=True)  # a file with etcd's definition, if no host has an instance
+    image: str = field(default="", kw_only=True)  # the image for that instance
     always_learners: bool = False  # as in plans that earlier releases saved; see `planning.join.joins_as_learner`
     saved_bump: int = 0  # the bump of the saved plan that is run

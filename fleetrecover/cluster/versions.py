@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 
 from fleetrecover.cluster.instances import own_container
+from fleetrecover.etcd.output import refuses_newer_data
 from fleetrecover.facts import Container, NodeFacts, Survey
 from fleetrecover.util.text import version_numbers
 from fleetrecover.util.timestamps import seconds
@@ -82,7 +83,9 @@ def wrong_tags(survey: Survey) -> frozenset[str]:
         ran = wrote or own.exit_code in _SIGNALLED
         if tagged and (tagged < OLDEST or (ran and tagged < mine)):
             wrong.add(own.image)
-    return frozenset(wrong)
+    # etcd 3.4 writes to its WAL before it finds that the cluster is newer.
+    refusing = (own_container(survey, node) for node in survey.nodes if refuses_newer_data(node.last_error))
+    return frozenset(wrong - {own.image for own in refusing if own is not None and image_version(own) >= OLDEST})
 
 
 def image_version(container: Container) -> tuple[int, ...]:

@@ -193,3 +193,31 @@ def ports(targets: Sequence[tuple[str, str, int]]) -> Probe[tuple[PeerPort, ...]
         )
 
     return Probe(Command("peer-ports", "".join(lines), timeout=limits.PORTS + limits.PORT), parse)
+
+
+def local_addresses() -> Probe[frozenset[str]]:
+    """Read the host's IPv4 addresses. There are none if they cannot be read, or if a program may bind any address."""
+    script = (
+        '[ "$(cat /proc/sys/net/ipv4/ip_nonlocal_bind 2>/dev/null)" != 1 ] || exit 0\n'
+        "awk '/32 host LOCAL/ { print address } { address = $2 }' /proc/net/fib_trie 2>/dev/null || true\n"
+    )
+    return Probe(Command("local-addresses", script, timeout=limits.PEEK), lambda result: frozenset(result.text.split()))
+
+
+def other_databases(data: str, mounts: Sequence[str]) -> Probe[tuple[WalFile, ...]]:
+    """Find etcd databases in and beside the data directory `data`, and in `mounts`. Those of runs are skipped."""
+    script = (
+        f"d={quote(data.rstrip('/'))}\n"
+        f'for o in "$d" "$d"?* "${{d%/*}}"/*etcd* {" ".join(map(quote, mounts))}; do\n'
+        '  for f in "$o"/snap/db "$o"/*/snap/db "$o"/*/member/snap/db; do\n'
+        "    case $f in *.fleetrecover/*|*[!A-Za-z0-9._:+/-]*) continue ;; esac\n"
+        '    if [ -f "$f" ] && [ -r "$f" ]; then stat -L -c "%s %n" "$f"; fi\n'
+        "  done\n"
+        "done\n"
+    )
+
+    def parse(result: Result) -> tuple[WalFile, ...]:
+        rows = (line.partition(" ") for line in dict.fromkeys(result.text.splitlines()))
+        return tuple(WalFile(path, whole(size)) for size, found, path in rows if found and size.isdecimal())
+
+    return Probe(Command("other-databases", script, timeout=limits.PEEK), parse)

@@ -1,4 +1,4 @@
-"""Check free disk space in POSIX sh. This is the only module that reads `df`.
+"""Check free disk space in POSIX sh, and free space in etcd's database. Only this module reads `df`.
 
 With -P, each filesystem has one line: name, three sizes, percentage used, mount point. The name and mount point may
 contain blanks, so fields cannot be counted from either end. The free space is the last of the three numbers before the
@@ -6,6 +6,12 @@ percentage.
 """
 
 from __future__ import annotations
+
+from fleetrecover import limits
+from fleetrecover.commands.base import Action
+from fleetrecover.commands.etcdctl import Etcdctl
+from fleetrecover.commands.shell import quote
+from fleetrecover.model import Command
 
 # the line's fields from the left: the first three numbers in a row with a percentage (or a dash) behind them
 _AVAILABLE = (
@@ -37,3 +43,22 @@ def unless_free(where: str, need_kib: str, otherwise: str) -> list[str]:
         'case $free in ""|*[!0-9]*) free=unknown ;; esac',
         f'if [ "$free" = unknown ] || [ "$free" -lt {need_kib} ]; then {otherwise}; fi',
     ]
+
+
+COMPACTED = "required revision has been compacted"
+
+
+def compact(ctl: Etcdctl, revision: int) -> Action:
+    """Discard the history before a revision. Even if that is compacted already, etcd waits until its pages are free."""
+    line = ctl.line(["compact", "--physical", str(revision)], timeout=limits.DEFRAGMENT, json=False)
+    script = (
+        f"said=$({line} 2>&1) && exit 0\n"
+        f"case $said in *{quote(COMPACTED)}*) ;; *) printf '%s\\n' \"$said\" >&2; exit 1 ;; esac\n"
+    )
+    return Action(Command("compact", script, timeout=limits.DEFRAGMENT + limits.PEEK, shown=f"{line}\n"), undo="")
+
+
+def defragment(ctl: Etcdctl) -> Action:
+    """Rewrite one member's database without its free pages."""
+    line = ctl.line(["defrag"], timeout=limits.DEFRAGMENT, json=False)
+    return Action(Command("defragment", f"{line}\n", timeout=limits.DEFRAGMENT + limits.PEEK), undo="")

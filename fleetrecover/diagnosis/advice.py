@@ -2,26 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
-from fleetrecover.cluster.instances import own_container, own_name, wanted_name
+from fleetrecover.cluster.alarms import NOSPACE
+from fleetrecover.cluster.instances import model_for, own_container, own_name, wanted_name
 from fleetrecover.cluster.members import host_of_url
+from fleetrecover.cluster.obstacles import ROOT
 from fleetrecover.cluster.run_data import evidence_backup
 from fleetrecover.cluster.supervisors import own_units, recreating_units
 from fleetrecover.commands.paths import DEFAULT_DATA
-from fleetrecover.commands.shell import join, quote
+from fleetrecover.commands.shell import quote
 from fleetrecover.diagnosis.suggestions import RECOVER, OnHost, Rerun, recover_from, suggest
 from fleetrecover.errors import Refused
-from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import DataDir, NodeFacts, Supervisor, Survey
-from fleetrecover.language import _, formatted, joined
+from fleetrecover.language import _, formatted, joined, ngettext
 from fleetrecover.model import Fleet, Host
-from fleetrecover.runtime import kind_of, named_by_unit, runtime_of
+from fleetrecover.runtime import kind_of, manual, named_by_unit, runtime_of
 
 
 def no_container(survey: Survey, node: NodeFacts, *, needed: bool = True) -> str:
-    """Return the advice for a node without an etcd container. `needed` means that the recovery waits for one."""
+    """Return the advice for a node without an etcd instance. `needed` means that the recovery waits for one."""
     name = wanted_name(survey.fleet, node)
     advice = (
         _("if it has another name there, set [etcd] unit in the inventory (now {name!r})", name=name)
@@ -30,54 +31,53 @@ def no_container(survey: Survey, node: NodeFacts, *, needed: bool = True) -> str
     )
     unit = next(recreating_units(node, name), None)
     if unit is not None:  # a quadlet's container exists only while its unit runs
-        start = f"systemctl start {quote(unit.name)}"
-        return _(
-            "the unit {unit} creates it: `{on_host}`", unit=unit.name, on_host=on_host(survey.fleet, node.host, start)
-        )
-    model = model_for(survey, node)
-    if model is not None and not needed:
+        start = on_host(survey.fleet, node.host, manual.start_unit(unit.name))
+        return _("the unit {unit} creates it: `{on_host}`", unit=unit.name, on_host=start)
+    if not any(each.log for each in survey.nodes):
+        return _("{advice}; if it was removed, a restore creates one", advice=advice)
+    model, builds = model_for(survey, node), can_build_instance(survey, node)
+    if model is None and builds:
+        return suggest("{rename}; if it was removed, `{recover}` builds one", rename=advice)
+    if model is None:
+        return _("{advice}; if it was removed, recreate it on {node} only, on its data", advice=advice, node=node.name)
+    if builds or not needed:
         return suggest(
             "{rename}; if it was removed, `{recover}` creates one like {host}'s", rename=advice, host=model.name
         )
-    if model is None:
-        return _(
-            "{advice}; if it was removed, recreate it with the tool that created it (RKE: `rke up`), which keeps "
-            "{node}'s data",
-            advice=advice,
-            node=node.name,
-        )
-    prints, own = f"fleetrecover run-config {quote(node.name)}", own_container(survey, model)
-    like = _("one like {model}'s, with {node}'s own name and addresses", model=model.name, node=node.name)
-    rt = runtime_of(survey.fleet, node.host)
-    if own is None or own.spec is None or runtime_of(survey.fleet, model.host) != rt or rt.created(own.spec) is None:
-        return _(
-            "{advice}; if it was removed, create {like}: `{prints}` prints the command",
-            advice=advice,
-            like=like,
-            prints=prints,
-        )
     return _(
-        "{advice}; if it was removed, `{prints} | {on_host}` creates {like}",
+        "{advice}; if it was removed, create {like}: `{prints}` prints the command",
         advice=advice,
-        prints=prints,
-        on_host=on_host(survey.fleet, node.host, "sh"),
-        like=like,
+        like=_("one like {model}'s, with {node}'s own name and addresses", model=model.name, node=node.name),
+        prints=f"fleetrecover run-config {quote(node.name)}",
     )
 
 
-def model_for(survey: Survey, node: NodeFacts) -> NodeFacts | None:
-    """Return the node whose etcd is the template for a missing one: preferably of the same runtime, then one with data."""
-    able = [other for other in survey.nodes if other is not node and own_container(survey, other) is not None]
-    alike = [other for other in able if kind_of(survey.fleet, other.host) == kind_of(survey.fleet, node.host)]
-    return min(alike or able, key=lambda other: other.data is not None and not other.data.has_member, default=None)
+def can_build_instance(survey: Survey, node: NodeFacts) -> bool:
+    """Return whether `recover` can create a stopped instance for a survivor that has none: only a container can be."""
+    by_unit = any(recreating_units(node, wanted_name(survey.fleet, node)))
+    return kind_of(survey.fleet, node.host) not in ("systemd", "static-pod") and not by_unit
 
 
-_LONG = "--command-timeout=10m"
-"""etcdctl times out after 5 s by default, which is too short to defragment a large database."""
+def is_rke(survey: Survey) -> bool:
+    """Return whether RKE created the cluster's etcd containers."""
+    return any("io.rancher.rke.container.name" in each.labels for node in survey.nodes for each in node.containers)
+
+
+def rke_advice(missing: Sequence[str]) -> str:
+    """Return how to bring hosts that are not members back with RKE, which never adds a member for a host that it lists."""
+    return ngettext(
+        "With RKE, remove {missing} from cluster.yml and run `{up}` before it returns, then add it and run that again. "
+        "Otherwise RKE starts an empty etcd there.",
+        "With RKE, remove {missing} from cluster.yml and run `{up}` before they return, then add them and run that "
+        "again. Otherwise RKE starts them empty, and they can form a second cluster.",
+        len(missing),
+        missing=", ".join(missing),
+        up=manual.rke_up(),
+    )
 
 
 def alarm_advice(survey: Survey, node: NodeFacts, kinds: Iterable[str]) -> str:
-    """Return the commands that clear alarms of these kinds ("NOSPACE", "CORRUPT"), run through a node's etcd."""
+    """Return the advice that clears alarms of these kinds ("NOSPACE", "CORRUPT"), as a node's etcd reports them."""
     return joined("; ", (_against(survey, node, kind) for kind in dict.fromkeys(kinds)))
 
 
@@ -87,20 +87,12 @@ def recover_keeping_content(survey: Survey) -> Rerun:
 
 
 def _against(survey: Survey, node: NodeFacts, kind: str) -> str:
-    if kind == "NOSPACE" and node.status is not None:
-        compact = f"compact {node.status.revision}"
-        line = by_etcdctl(survey, node, compact, f"{_LONG} defrag --cluster", "alarm disarm")
-        return _(
-            "etcd rejects writes until you free space: `{line}`. If the alarm returns, raise --quota-backend-bytes",
-            line=line,
-        )
+    if kind == NOSPACE:
+        return suggest("etcd rejects writes; `{recover}` compacts and defragments the database, and disarms the alarm")
     if kind == "CORRUPT" and survey.same_content:
         return _("`{recover}` disarms it", recover=recover_keeping_content(survey))
     if kind == "CORRUPT":
-        disarm = by_etcdctl(survey, node, "alarm disarm")
-        return _(
-            "`fleetrecover verify` shows which member differs and how to replace it; then `{disarm}`", disarm=disarm
-        )
+        return _("the members' contents could not be compared; make each of them reachable, then check again")
     return f"`{by_etcdctl(survey, node, 'alarm list')}`"
 
 
@@ -132,7 +124,7 @@ def on_hosts(fleet: Fleet, commands: Iterable[tuple[Host, str]]) -> list[str]:
 
 
 def by_etcdctl(survey: Survey, node: NodeFacts, *told: str) -> str:
-    """Return the line that runs etcdctl commands in a node's etcd instance, or plain etcdctl if it has none."""
+    """Return the line that runs read-only etcdctl commands in a node's etcd instance, or plain etcdctl if it has none."""
     own = own_container(survey, node)
     if own is None:
         return " && ".join(f"etcdctl {words}" for words in told)
@@ -140,10 +132,16 @@ def by_etcdctl(survey: Survey, node: NodeFacts, *told: str) -> str:
     return on_host(survey.fleet, node.host, " && ".join(hand.etcdctl(own, words) for words in told))
 
 
+def to_update_urls(survey: Survey, node: NodeFacts, urls: Iterable[tuple[int, Sequence[str]]]) -> str:
+    """Return the line that gives members, by id, new peer URLs through a node's etcd."""
+    hand = runtime_of(survey.fleet, node.host).hand
+    return on_host(survey.fleet, node.host, manual.update_peer_urls(hand, own_container(survey, node), urls))
+
+
 def to_give_url(survey: Survey, node: NodeFacts, member: int, urls: Iterable[str], of: Host) -> str:
     """Return the advice that points a member's peer URLs at host `of`, run through `node`."""
-    given = ",".join(url.replace(host_of_url(url), of.address) for url in urls)
-    line = by_etcdctl(survey, node, f"member update {hex_id(member)} --peer-urls={given}")
+    given = [url.replace(host_of_url(url), of.address) for url in urls]
+    line = to_update_urls(survey, node, [(member, given)])
     return _("if the other members reach it at that address: `{line}`", line=line)
 
 
@@ -152,8 +150,7 @@ def to_stop(survey: Survey, node: NodeFacts, *, for_good: bool = False) -> str:
     hand = runtime_of(survey.fleet, node.host).hand
     running = next((c.name for c in node.up), None)
     name = running or own_name(survey, node)
-    lines = [hand.no_autostart(name)] if for_good else []
-    return on_host(survey.fleet, node.host, " && ".join(dict.fromkeys([*lines, hand.stop(name)])))
+    return on_host(survey.fleet, node.host, manual.stop(hand, name, for_good=for_good))
 
 
 def to_restore(survey: Survey, node: NodeFacts, *options: str, where: str = "") -> str:
@@ -181,14 +178,7 @@ def set_aside(data: DataDir | None, suffix: str) -> str:
     >>> set_aside(None, "copy")
     'mv /var/lib/etcd/member /var/lib/etcd/member.copy'
     """
-    real = data.real if data is not None else DEFAULT_DATA
-    moves = [join(("mv", f"{real}/member", f"{real}/member.{suffix}"))]
-    if data is not None and data.wal:
-        moves.append(join(("mv", data.wal, f"{data.wal}.{suffix}")))
-    return " && ".join(moves)
-
-
-ROOT = "(uid 0)"
+    return manual.move_data(data, suffix)
 
 
 def permission_advice(who: str, name: str = "", engine: str = "") -> str:

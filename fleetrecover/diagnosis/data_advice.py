@@ -3,22 +3,20 @@
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Sequence
 from shlex import quote
 
-from fleetrecover.cluster.histories import History, best_history
-from fleetrecover.cluster.instances import noun_for, own_container
+from fleetrecover.cluster.histories import History, best_history, can_give_up, survivor_in
 from fleetrecover.cluster.interrupted import has_staged_seed, seeded_nodes, survivor_lost_after_undo, survivor_replaced
 from fleetrecover.cluster.lineage import BackupLead, backups_of, is_original
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.run_data import adopted, pins_survivor, run_using_data
+from fleetrecover.cluster.run_data import adopted, run_using_data
 from fleetrecover.cluster.runs import ActiveRun, later_runs, run_of, runs_of
-from fleetrecover.commands.shell import join
-from fleetrecover.diagnosis.advice import no_container, on_host, on_hosts, set_aside, to_restore, undo_first_advice
+from fleetrecover.diagnosis.advice import on_host, on_hosts, to_restore, undo_first_advice
 from fleetrecover.diagnosis.suggestions import Rerun, recover_from, suggest
 from fleetrecover.facts import RESEED, NodeFacts, Survey
 from fleetrecover.language import N_, _, joined
-from fleetrecover.runtime import runtime_of
+from fleetrecover.runtime import manual, runtime_of
 
 
 def backup_advice(survey: Survey, wanted: Collection[str] | None = None) -> str:
@@ -124,8 +122,7 @@ def _put_in_place(survey: Survey, node: NodeFacts, run: str) -> str:
             real=data.real,
             wal=data.wal,
         )
-    line = f"mv {quote(work)}/member {quote(data.real)}/member && rmdir {quote(work)}"
-    return f"`{on_host(survey.fleet, node.host, line)}`"
+    return f"`{on_host(survey.fleet, node.host, manual.install_staged(work, data.real))}`"
 
 
 def restore_database_advice(survey: Survey, node: NodeFacts) -> str:
@@ -138,34 +135,22 @@ def restore_database_advice(survey: Survey, node: NodeFacts) -> str:
 
 
 def keep_or_switch_advice(survey: Survey, serving: History, sides: Sequence[History]) -> str:
-    """Return the choice between keeping the available cluster with `--survivor`, and moving its data away."""
-    first = min(node.name for node in serving.nodes if node.healthy)
-    keeps = suggest("to recover from {names}: `{recover}`", names=serving.names, recover=recover_from(first))
-    leaves = {
-        side.names: _leaves(survey, [each for each in sides if each is not side])
-        for side in sides
-        if side is not serving
-    }
-    back = joined(
-        "; ", (_("to recover from {names}: {steps}", names=names, steps=lines) for names, lines in leaves.items())
-    )
-    return suggest(
-        "choose one side (the other is backed up): {stay}; {switch}, then `{recover}`", stay=keeps, switch=back
-    )
+    """Return the choice between the available cluster, which comes first, and the other sides."""
+    return continue_from_advice(survey, sides, [serving, *(side for side in sides if side is not serving)], level=True)
 
 
-def conflict_advice(survey: Survey, sides: Sequence[History]) -> str:
-    """Return the advice for conflicting histories. An empty side is only stopped; data is renamed, never deleted."""
-    full = [side for side in sides if not side.empty]
-    empty = [side for side in sides if side.empty]
-    if len(full) == 1:
-        what = _each(survey, empty, "")
-        return suggest("stop the empty side: {stop}; {then}", stop=what, then=_then(survey, full[0]))
-    return continue_from_advice(survey, sides, sides)
+def conflict_advice(survey: Survey, sides: Sequence[History], *, level: bool = False) -> str:
+    """Return the advice for conflicting histories. An empty side is not offered, unless all are empty."""
+    return continue_from_advice(survey, sides, [side for side in sides if not side.empty] or sides, level=level)
 
 
-def continue_from_advice(survey: Survey, sides: Sequence[History], able: Sequence[History]) -> str:
-    """Return the steps to continue from each side in `able`, the one that is ahead first. The other sides are moved away."""
+def continue_from_advice(
+    survey: Survey, sides: Sequence[History], able: Sequence[History], *, level: bool = False, by_hand: bool = False
+) -> str:
+    """Return the way to continue from each side in `able`. The one that is ahead comes first, unless they count as `level`.
+
+    With `by_hand`, the operator has to move the other sides away, because they may be the same machine.
+    """
     keeps = [keep for side in sides for node in side.nodes if (keep := run_using_data(node)) is not None]
     survivors = {
         keep.pin.survivor: keep.run for keep in keeps if keep.pin is not None and keep.pin.kind != Remedy.REPAIR
@@ -178,79 +163,52 @@ def continue_from_advice(survey: Survey, sides: Sequence[History], able: Sequenc
             survivor=silent,
             undo=undo_without(survivors[silent], silent),
         )
-    best = best_history(sides) if len(able) > 1 else None
-    ways = []
-    for side in sorted(able, key=lambda side: side is not best):
-        leaves = from_database(survey, side) or _leaves(survey, [other for other in sides if other is not side])
-        ways.append(
-            suggest(
-                N_("to recover from {names} (ahead): {steps}")
-                if side is best
-                else N_("to recover from {names}: {steps}"),
-                names=side.names,
-                steps=leaves + _first_made(survey, side),
-            )
+    best = best_history(sides) if len(able) > 1 and not level else None
+    ways = [
+        suggest(
+            N_("to recover from {names} (ahead): {steps}") if side is best else N_("to recover from {names}: {steps}"),
+            names=side.names,
+            steps=_keeping(survey, side, [other for other in sides if other is not side], by_hand=by_hand),
         )
-    return suggest(
-        N_("choose one side (the other is backed up): {ways}; then `{recover}`")
-        if len(ways) > 1
-        else N_("{ways}; then `{recover}`"),
-        ways=joined("; ", ways),
-    )
+        for side in sorted(able, key=lambda side: side is not best)
+    ]
+    if len(ways) == 1:
+        return ways[0]
+    return suggest("choose one side (the other is backed up): {ways}", ways=joined("; ", ways))
 
 
-def _first_made(survey: Survey, side: History) -> str:
-    """Return the extra step for a side without any etcd container, or ""."""
-    if not side.nodes or any(own_container(survey, node) is not None for node in side.nodes):
-        return ""
-    first = side.richest
-    return suggest(
-        "; {node} has no etcd {noun}: {create}",
-        node=first.name,
-        noun=noun_for(survey, first),
-        create=no_container(survey, first),
-    )
+def _keeping(survey: Survey, side: History, others: Sequence[History], *, by_hand: bool) -> str:
+    """Return the steps that keep one side's data and give up the others'."""
+    if restore := from_database(survey, side):
+        return restore
+    if (run := run_against(side, others)) is not None:
+        return _("`fleetrecover undo {run}` (that run recovers from the other side), and check again", run=run)
+    survivor = survivor_in(side)
+    if survivor is not None and not by_hand and all(can_give_up(survey, side, other) for other in others):
+        return suggest("`{recover}`", recover=recover_from(survivor.name))
+    told = [(node.host, move_away(survey, node, GIVEN_UP)) for other in others for node in other.nodes]
+    return suggest("{lines}, then `{recover}`", lines=", ".join(f"`{line}`" for line in on_hosts(survey.fleet, told)))
+
+
+GIVEN_UP = "given-up"
+"""The suffix of data that the operator has moved away on purpose."""
 
 
 def from_database(survey: Survey, side: History) -> str | None:
-    """Return the advice that restores a side without a readable WAL, which cannot be reset. None if it has one."""
-    if any(node.log is not None for node in side.nodes):
+    """Return the advice that restores a side without a voter's WAL, which cannot be reset. None if it has one."""
+    if survivor_in(side) is not None or (side.richest.db is None and any(node.log for node in side.nodes)):
         return None
     return to_restore(survey, side.richest, "--replace-living")
 
 
-def _leaves(survey: Survey, others: Sequence[History]) -> str:
-    """Return the commands that take these sides out of the way."""
-    for keep in (run_using_data(node) for side in others for node in side.nodes):
-        if keep is not None and keep.pin is not None and keep.pin.kind != Remedy.REPAIR and not keep.stale:
-            return _("`fleetrecover undo {run}` (that run recovers from the other side), and check again", run=keep.run)
-    return _each(survey, others, "given-up")
-
-
-def _then(survey: Survey, full: History) -> str:
-    """Return the step after the empty side was stopped. It must match what `recover` will do with the remaining data."""
-    pinned = next((keep for n in survey.nodes for keep in n.open_keeps() if keep.pin and pins_survivor(keep)), None)
-    names = {node.name for node in full.nodes}
-    first = ""
-    if pinned is not None and pinned.pin is not None and pinned.pin.survivor not in {*names, ""}:
-        first = _(
-            "`fleetrecover undo {run}` rolls back the recovery from {survivor}; ",
-            run=pinned.run,
-            survivor=pinned.pin.survivor,
-        )
-    if any(node.log is not None and node.log.node_id in node.log.configuration_at_end.voters for node in full.nodes):
-        return suggest("{first}then `{recover}` recovers from the data of {names}", first=first, names=full.names)
-    return suggest(
-        "{first}then `{recover}` shows how to restore the data of {names}, which cannot be the survivor",
-        first=first,
-        names=full.names,
-    )
-
-
-def _each(survey: Survey, sides: Iterable[History], suffix: str) -> str:
-    """Return the `ssh` lines that apply `move_away` to every host of these sides."""
-    told = [(node.host, move_away(survey, node, suffix)) for side in sides for node in side.nodes]
-    return ", ".join(f"`{line}`" for line in on_hosts(survey.fleet, told))
+def run_against(kept: History, others: Sequence[History]) -> str | None:
+    """Return the open run that holds the others' data and does not recover from `kept`. It has to be undone first."""
+    ours = {node.name for node in kept.nodes}
+    for node in (node for side in others for node in side.nodes):
+        keep = run_using_data(node)
+        if keep and keep.pin and keep.pin.kind != Remedy.REPAIR and not keep.stale and keep.pin.survivor not in ours:
+            return keep.run
+    return None
 
 
 def move_away(survey: Survey, node: NodeFacts, suffix: str) -> str:
@@ -263,10 +221,9 @@ def move_away(survey: Survey, node: NodeFacts, suffix: str) -> str:
     hand = runtime_of(survey.fleet, node.host).hand
     keep = run_using_data(node)
     if suffix and keep is not None and not adopted(node, keep.run):
-        return join(("mv", f"{keep.path}/original", f"{keep.path}/{suffix}"))
-    words = [] if running is None and suffix else [hand.stop(running or "etcd")]
-    words += [set_aside(node.data, suffix)] if suffix else []
-    return " && ".join(words)
+        return manual.move_file(f"{keep.path}/original", f"{keep.path}/{suffix}")
+    stop = "" if running is None and suffix else manual.stop(hand, running or "etcd")
+    return manual.move_data(node.data, suffix, after=stop) if suffix else stop
 
 
 KEEP = "everything"
@@ -289,8 +246,8 @@ def rebuild_database_advice(survey: Survey, node: NodeFacts) -> str:
     problem, log = node.db_problem, node.log
     if log is None or log.snapshot.index or problem is None or problem.kind != "corrupt" or node.data is None:
         return ""
-    file = quote(f"{node.data.real}/member/snap/db")
-    move = on_host(survey.fleet, node.host, " ".join(("mv", file, f"{file}.damaged")))
+    file = f"{node.data.real}/member/snap/db"
+    move = on_host(survey.fleet, node.host, manual.move_file(file, f"{file}.damaged"))
     return suggest(
         "{node}'s WAL is complete, so etcd rebuilds the database once you move the damaged one away: "
         "{undo}`{move}`, then `{recover}`",

@@ -14,11 +14,12 @@ from dataclasses import replace
 from shlex import quote
 
 from fleetrecover.cluster.declared_dead import resolved
-from fleetrecover.cluster.histories import by_cluster, discarded_for_survivor
+from fleetrecover.cluster.histories import by_cluster, can_give_up, discarded_for_survivor, without_data_of
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import Replica, rebootstrapped
 from fleetrecover.cluster.runs import can_undo, find_open_run
-from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
+from fleetrecover.diagnosis.data_advice import run_against
+from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity, ranked
 from fleetrecover.diagnosis.quorum_held import with_quorum
 from fleetrecover.diagnosis.quorum_lost import without_quorum
 from fleetrecover.diagnosis.result import Diagnosis, Verdict, blocked
@@ -31,17 +32,51 @@ from fleetrecover.diagnosis.rules.versions import version_barriers
 from fleetrecover.diagnosis.suggestions import with_dead
 from fleetrecover.facts import Survey
 from fleetrecover.language import N_, _
+from fleetrecover.survivor.choice import ProofKind
 
 
 def diagnose(survey: Survey, wish: RecoverOptions) -> Diagnosis:
     """Diagnose the survey. Raises InputError if the options name an unknown host or member."""
     wish = resolved(survey, wish)
     found = _judge(survey, wish)
+    given_up: tuple[str, ...] = ()
+    while more := _given_up(without_data_of(survey, given_up), found, wish.survivor):
+        given_up += more
+        found = _giving_up(survey, _judge(without_data_of(survey, given_up), wish), given_up)
     # Every suggested command repeats `--dead`, so that the operator is not asked for it again.
     dead = _dead_arguments(wish)
     findings = tuple(_declaring(each, dead) for each in found.findings)
     cause = _declaring(found.cause, dead) if found.cause is not None else None
     return replace(found, findings=findings, cause=cause, options=_options(wish))
+
+
+def _given_up(survey: Survey, found: Diagnosis, survivor: str | None) -> tuple[str, ...]:
+    """Return the hosts of the other sides, if a conflict blocks the recovery and `--survivor` decides it."""
+    sides = by_cluster(survey, found.cause.sides if found.cause is not None else ())
+    kept = next(
+        (side for side in sides if any(node.name == survivor and (node.log or node.healthy) for node in side.nodes)),
+        None,
+    )
+    others = [side for side in sides if side is not kept]
+    if kept is None or not all(can_give_up(survey, kept, side) for side in others) or run_against(kept, others):
+        return ()
+    return tuple(node.name for side in others for node in side.nodes if node.log or node.db or node.status)
+
+
+SIDE_GIVEN_UP = FindingType(
+    "given-up", Severity.WARNING, N_("--survivor gives up {side}. That data is backed up and replaced")
+)
+
+
+def _giving_up(survey: Survey, found: Diagnosis, hosts: tuple[str, ...]) -> Diagnosis:
+    """Add what is given up. Its clients may have seen revisions that the survivor lacks, so the choice is never complete."""
+    [side] = by_cluster(survey, [hosts])
+    choice = found.choice
+    if choice is not None:
+        loses = "" if side.empty else _("the data of {hosts}", hosts=side.names)
+        choice = replace(choice, proof=ProofKind.BEST, loses=loses or choice.loses)
+    findings = ranked([SIDE_GIVEN_UP.on(None, side=side.told()), *found.findings])
+    return replace(found, choice=choice, findings=findings, given_up=hosts)
 
 
 def _dead_arguments(wish: RecoverOptions) -> tuple[str, ...]:

@@ -25,7 +25,7 @@ class Finding:
     """One thing that the operator should know, and what to do about it. Create one with `FindingType.on`.
 
     `waits` is true if `recover` can do nothing about it until the operator acts, for example by bringing a host back or
-    declaring it dead.
+    declaring it dead. `sides` are the hosts of each conflicting history, if `--survivor` may choose between them.
     """
 
     severity: Severity
@@ -34,6 +34,7 @@ class Finding:
     message: str
     advice: str = ""
     waits: bool = False
+    sides: tuple[tuple[str, ...], ...] = field(default=(), compare=False, repr=False)
 
 
 Rule = Callable[[Survey], Iterable[Finding]]

@@ -11,6 +11,7 @@ from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.verification import CheckResult
 from fleetrecover.facts import LiveMember, NodeFacts, Survey
 from fleetrecover.language import N_, _, joined
+from fleetrecover.runtime import manual
 
 CHECK = "kubernetes"
 READY, LISTS, SERVERS = _("API server ready"), _("API server lists"), "--etcd-servers"
@@ -42,15 +43,15 @@ _STALE_BY_INSTALLER = {
     "rke": STALE.variant(
         STALE.message,
         N_(
-            "in cluster.yml give the role etcd to exactly the nodes {addresses}, then run `rke up` (in Rancher, edit "
+            "in cluster.yml give the role etcd to exactly the nodes {addresses}, then run `{up}` (in Rancher, edit "
             "the cluster's nodes); the flag becomes --etcd-servers={members}"
         ),
     ),
     "kubeadm": STALE.variant(
         STALE.message,
         N_(
-            "set --etcd-servers={members} in {manifest} on {node}, and the same URLs as etcd.external.endpoints with "
-            "`kubectl -n kube-system edit configmap kubeadm-config`, so that an upgrade keeps them"
+            "set --etcd-servers={members} in {manifest} on {node}, and the same URLs as etcd.external.endpoints in "
+            "the ConfigMap kube-system/kubeadm-config, so that an upgrade keeps them"
         ),
     ),
 }
@@ -158,4 +159,5 @@ def _stale(survey: Survey, host: str, server: ApiServer, members: Sequence[LiveM
             members=",".join(urls),
             addresses=", ".join(map(host_of_url, urls)),
             manifest=MANIFEST,
+            up=manual.rke_up(),
         )

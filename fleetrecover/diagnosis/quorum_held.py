@@ -5,17 +5,18 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from fleetrecover.cluster.histories import ahead_of_cluster, discarded_by_run
+from fleetrecover.cluster.alarms import CORRUPT, NOSPACE, alarms_of
+from fleetrecover.cluster.histories import ahead_of_cluster, by_cluster, discarded_by_run
 from fleetrecover.cluster.instances import in_place, renamed
 from fleetrecover.cluster.members import ClusterMember, live_seats
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.returned import split_brain
 from fleetrecover.cluster.runs import ActiveRun, can_undo
-from fleetrecover.diagnosis.advice import to_stop
+from fleetrecover.diagnosis.data_advice import conflict_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, ranked, type_of
 from fleetrecover.diagnosis.result import Diagnosis, Verdict, blocked
 from fleetrecover.diagnosis.rules.damage import undecided_content
-from fleetrecover.diagnosis.rules.histories import ahead_of_cluster_finding, wiped_cluster_finding
+from fleetrecover.diagnosis.rules.histories import ahead_of_cluster_finding, between, wiped_cluster_finding
 from fleetrecover.diagnosis.rules.members import SPLIT_BRAIN, membership_findings, other_quorum, returned_findings
 from fleetrecover.diagnosis.rules.reachability import NO_SURVIVOR, validate_options
 from fleetrecover.diagnosis.rules.replicas import restarted_wal_finding, unlogged_finding
@@ -82,6 +83,7 @@ def _with_remedy(
     lacking = None if whole else unlogged_finding(survey.healthy)
     if lacking is not None:
         return blocked(lacking, known, None, found, run)
+    whole = whole and not frees_space(survey)
     whole = whole and not _forced(survey, known) and not any(renamed(survey, node) for node in survey.nodes)
     if run is not None:
         found.append(run_finding(run, undoable=can_undo(survey, run.run)))
@@ -97,6 +99,12 @@ def _with_remedy(
         message=joined("; ", (finding.message for finding in ranked(degrading)[:3])),
     )
     return Diagnosis(Verdict.DEGRADED, remedy, known, ranked(found), open_run=run, why=why)
+
+
+def frees_space(survey: Survey) -> bool:
+    """Return whether `recover` would clear the alarm NOSPACE of an available cluster. Under CORRUPT etcd cannot compact."""
+    raised = alarms_of(survey.healthy)
+    return NOSPACE in raised and (CORRUPT not in raised or bool(survey.same_content))
 
 
 def _healthy(known: Sequence[ClusterMember]) -> str:
@@ -136,12 +144,7 @@ def _split_brain(
     found: list[Finding],
     run: ActiveRun | None,
 ) -> Diagnosis:
-    commands = joined(
-        _("; or "),
-        (
-            joined(_(" and "), (f"`{to_stop(survey, survey.node(host), for_good=True)}`" for host in side))
-            for side in sides
-        ),
-    )
-    cause = SPLIT_BRAIN.on(None, sides=joined(_(" against "), (", ".join(side) for side in sides)), commands=commands)
-    return blocked(cause, known, None, found, run)
+    apart = by_cluster(survey, sides)
+    told = joined(_(" against "), (side.names for side in apart))
+    cause = SPLIT_BRAIN.on(None, sides=told, advice=conflict_advice(survey, apart))
+    return blocked(between(cause, apart), known, None, found, run)

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from itertools import combinations
 
 from fleetrecover.cluster.histories import histories
+from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.interrupted import post_reset_membership, survivor_lost_after_undo, survivor_replaced
 from fleetrecover.cluster.members import ClusterMember, quorum, voting
+from fleetrecover.cluster.obstacles import cannot_run
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.placement import can_elect, misplaced
 from fleetrecover.cluster.replica import By, Replica, have_diverged, rebootstrapped
@@ -20,11 +22,13 @@ from fleetrecover.diagnosis.data_advice import (
     restore_database_advice,
     without_survivor,
 )
-from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, ranked
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, forbidding, ranked
 from fleetrecover.diagnosis.result import Diagnosis, Verdict, blocked
-from fleetrecover.diagnosis.rules.certificates import expired_quorum_finding, start_blocked_by_files
+from fleetrecover.diagnosis.rules.certificates import expired_quorum_finding
 from fleetrecover.diagnosis.rules.damage import explained_by_damage
 from fleetrecover.diagnosis.rules.histories import DIVERGED, two_histories
+from fleetrecover.diagnosis.rules.hosts import obstacle
+from fleetrecover.diagnosis.rules.instances import CRASH_LOOP
 from fleetrecover.diagnosis.rules.members import leader_finding, misplaced_finding
 from fleetrecover.diagnosis.rules.reachability import (
     NO_SURVIVOR,
@@ -82,7 +86,7 @@ def without_quorum(survey: Survey, wish: RecoverOptions, found: list[Finding], r
     mute = unqueried_quorum(survey, known)
     if not can_elect(survey, known, running_voters(survey, known), sure=True):
         mute = ()  # these members cannot elect a leader, so they are not serving
-    choice = discount_earlier_runs(survey, choose(survey, wish, candidates, known, anew))
+    choice = discount_earlier_runs(survey, _choose_able(survey, wish, candidates, known, anew))
     found += choice_findings(survey, choice)
     chosen = choice if isinstance(choice, Choice) else None
     found += [misplaced_finding(survey, one) for one in misplaced(survey, known)]
@@ -103,6 +107,32 @@ def without_quorum(survey: Survey, wish: RecoverOptions, found: list[Finding], r
         other = choose(survey, replace(wish, survivor=None), candidates, known, anew) if wish.survivor else None
         return _with_nobody(survey, wish, known, choice, other, found, run)
     return _with_choice(survey, wish, known, choice, found, run)
+
+
+def _choose_able(
+    survey: Survey,
+    wish: RecoverOptions,
+    candidates: Sequence[Candidate],
+    known: Sequence[ClusterMember],
+    anew: Mapping[str, str],
+) -> Choice | NoChoice:
+    """Choose the survivor. Among WALs that end at the same entry, prefer a host that can run etcd as it is."""
+    choice = choose(survey, wish, candidates, known, anew)
+    if wish.survivor is not None or isinstance(choice, NoChoice):
+        return choice
+
+    def able(host: str) -> bool:
+        node = survey.node(host)
+        return own_container(survey, node) is not None and not cannot_run(node) and not node.damage
+
+    ends = {candidate.host: candidate.end for candidate in candidates}
+    equal = (host for host in choice.ranking if ends.get(host) == ends[choice.survivor] and able(host))
+    for host in () if able(choice.survivor) or survey.node(choice.survivor).damage else equal:
+        other = choose(survey, replace(wish, survivor=host), candidates, known, anew)
+        if isinstance(other, Choice) and other.proof is choice.proof and not other.loses:
+            why = _("its WAL ends at the same entry as that of {first}, which cannot run etcd", first=choice.survivor)
+            return replace(other, overridden=False, why=why, beyond=choice.beyond)
+    return choice
 
 
 def _with_nobody(
@@ -165,6 +195,12 @@ def _with_choice(
             voters=counted(len(voters), "voter"),
             ready=", ".join(ready),
         )
+        failing = [node for node in map(survey.node, ready) if node.last_error]
+        if failing and not can_elect(survey, known, [name for name in ready if not survey.node(name).last_error]):
+            # The log cannot show whether the cause was fixed since, so a start is still allowed.
+            exits = [EXITS.on(node.name, error=node.last_error) for node in failing]
+            told = {(CRASH_LOOP.code, node.name) for node in failing}
+            found, why = [*exits, *(each for each in found if (each.code, each.node) not in told)], exits[0].message
     # A new member gets the WAL, so it would never get writes that are only in the survivor's database.
     lacking = unlogged_finding([survey.node(choice.survivor)]) if remedy is Remedy.RESET else None
     if lacking is not None:
@@ -179,10 +215,14 @@ def _with_choice(
             return blocked(unread, known, choice, found, run)
         reseeds = RESEED in (wish.method, run.method if run is not None else "")
         found = recheck_for_survivor(survey, choice.survivor, wish.dead, found, joins=not reseeds)
+    if remedy is Remedy.START and (barrier := forbidding(remedy, found)) is not None:
+        why = barrier.message
     return Diagnosis(
         Verdict.QUORUM_LOST, remedy, known, ranked(found), choice=choice, open_run=run, why=why, startable=ready
     )
 
+
+EXITS = FindingType("etcd-exits", Severity.ERROR, N_("{node}: etcd exits on intact data: {error}"), waits=True)
 
 SURVIVOR_IN_BACKUP = FindingType(
     "set-aside",
@@ -380,7 +420,7 @@ def waits_for_files(
     found: list[Finding],
     run: ActiveRun | None,
 ) -> Diagnosis | None:
-    """Return a blocked diagnosis if missing files prevent a plain start, or else the start of the survivor."""
+    """Return a blocked diagnosis if a host's condition prevents a plain start, or else the start of the survivor."""
     enough = quorum(len(voting(known)))
     able = startable(survey, wish, known, aside, files=False)
     starts = wish.survivor is None and len(able) >= enough
@@ -397,8 +437,8 @@ def blocked_by_files(
     found: list[Finding],
     run: ActiveRun | None,
 ) -> Diagnosis | None:
-    """Return a blocked diagnosis if a missing file keeps etcd from starting on one of these hosts."""
-    cause = start_blocked_by_files(survey, tuple(hosts))
+    """Return a blocked diagnosis if etcd cannot run on one of these hosts, for example for a missing file."""
+    cause = next((each for host in hosts if (each := obstacle(survey, survey.node(host))) is not None), None)
     if cause is None:
         return None
     return replace(blocked(cause, known, choice, found, run), verdict=Verdict.QUORUM_LOST)

@@ -9,7 +9,7 @@ from fleetrecover.cluster.members import ClusterMember, quorum, voting
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.diagnosis.finding import Finding, forbidding, ranked
-from fleetrecover.facts import Survey
+from fleetrecover.facts import Definition, Survey
 from fleetrecover.survivor.choice import Choice
 from fleetrecover.survivor.loss import LossWindow, loss_window
 
@@ -43,6 +43,8 @@ class Diagnosis:
     cause: Finding | None = None  # the finding that blocks the recovery
     options: str = field(default="", compare=False)  # the options to repeat in a suggested command: " --dead etcd3"
     method: str = field(default="", compare=False)  # the method that `recover` will use, once its plan has been made
+    given_up: tuple[str, ...] = field(default=(), kw_only=True)  # the hosts of the sides that `--survivor` gives up
+    definition: Definition | None = field(default=None, kw_only=True)  # for the survivor, if no host has an instance
 
     @property
     def voters(self) -> tuple[ClusterMember, ...]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from fleetrecover.cluster.histories import (
     SeenRevision,
@@ -26,7 +26,7 @@ from fleetrecover.diagnosis.rules.reachability import unreachable_member_finding
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Container, Proof, Role, Survey
 from fleetrecover.language import _, counted, formatted, joined, ngettext
-from fleetrecover.runtime import runtime_of
+from fleetrecover.runtime import manual, runtime_of
 
 
 @dataclass(frozen=True)
@@ -72,6 +72,7 @@ class CheckResult:
     detail: str
     cure: str = ""
     unknown: bool = False
+    compares_content: bool = field(default=False, kw_only=True, compare=False, repr=False)
 
     @property
     def status(self) -> str:
@@ -101,7 +102,7 @@ def judge(survey: Survey, hashes: Hashes | None, expected: Expectation) -> Verif
         _in_place(survey),
         _healthy(survey, expected),
         _one_cluster(survey, expected),
-        _hash(survey, hashes),
+        replace(_hash(survey, hashes), compares_content=True),
         _not_behind(survey, hashes, expected),
         _alarms(survey),
         _no_force(survey),
@@ -434,7 +435,7 @@ def _policies(survey: Survey, expected: Expectation) -> CheckResult:
     )
     if none:
         lines = [
-            (node.host, runtime_of(survey.fleet, node.host).hand.autostart(own_name(survey, node)))
+            (node.host, manual.set_autostart(runtime_of(survey.fleet, node.host).hand, own_name(survey, node), on=True))
             for node in map(survey.node, none)
         ]
         command = ", ".join(f"`{line}`" for line in on_hosts(survey.fleet, lines))
@@ -483,12 +484,12 @@ def _containers(survey: Survey, expected: Expectation) -> CheckResult:
                         restart_policy=container.restart_policy,
                     )
                 )
-                acts.append(on_host(survey.fleet, node.host, hand.no_autostart(container.name)))
+                acts.append(on_host(survey.fleet, node.host, manual.set_autostart(hand, container.name, on=False)))
             elif container.name != name and container.running and node.name in expected.hosts:
                 odd.append(
                     _("{node}: {container} runs beside {name}", node=node.name, container=container.name, name=name)
                 )
-                acts.append(on_host(survey.fleet, node.host, hand.stop(container.name)))
+                acts.append(on_host(survey.fleet, node.host, manual.stop(hand, container.name)))
     if not odd:
         return _none_found(survey, _("no second container"), _("no other etcd would start"))
     typed = ", ".join(f"`{act}`" for act in acts)
@@ -531,6 +532,7 @@ def best_seen(survey: Survey, diagnosis: Diagnosis, wish: RecoverOptions | None 
     spare = discarded_by_run(survey, diagnosis.open_run) | discarded_for_survivor(
         survey, wish.survivor if wish is not None else None
     )
+    spare |= {*diagnosis.given_up}
     return highest_revision(
         [node for node in survey.nodes if node.name not in spare and not (node.healthy and node.damage)]
     )

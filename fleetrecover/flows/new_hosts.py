@@ -1,4 +1,4 @@
-"""Find etcd's definition for a restore onto hosts of which none has an etcd, and check that the hosts can run it."""
+"""Find etcd's definition for hosts of which none has an etcd, and check that the hosts can run it."""
 
 from __future__ import annotations
 
@@ -9,24 +9,32 @@ from pathlib import Path
 
 from fleetrecover import bounds
 from fleetrecover.apply.events import Events
-from fleetrecover.cluster.instances import noun_for
+from fleetrecover.cluster.instances import model_for, noun_for
 from fleetrecover.cluster.members import ClusterMember
 from fleetrecover.commands import probes
 from fleetrecover.commands.restore import operating_system
 from fleetrecover.diagnosis.advice import on_host
+from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import FormatError, InputError, Refused, RemoteError, Undetermined
-from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.facts import Definition, NodeFacts, Survey
 from fleetrecover.inventory.rke_state import etcd_settings
 from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Fleet, Host, Transport
+from fleetrecover.planning.instances import survivor_without_instance
 from fleetrecover.planning.new_hosts import Made, OldMember, data_places, from_rke_settings, from_templates
 from fleetrecover.remote import look_at
-from fleetrecover.runtime import RkeEtcd, kind_of, named_by_unit, runtime_of, with_image
+from fleetrecover.runtime import RkeEtcd, kind_of, manual, named_by_unit, runtime_of, with_flags, with_image
 from fleetrecover.snapshots import definitions
+from fleetrecover.snapshots.advice import reachable
 from fleetrecover.snapshots.archive import Attachments
+from fleetrecover.snapshots.bucket import BucketStore
+from fleetrecover.snapshots.listing import hosts_by_name, list_snapshots
+from fleetrecover.snapshots.store import obtain
+from fleetrecover.snapshots.transfer import silent
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.util.files import read_bytes
 from fleetrecover.util.parsing import load_json
+from fleetrecover.util.signals import scratch
 
 Source = tuple[OldMember, ...] | RkeEtcd
 """What the new definitions are made from."""
@@ -38,7 +46,7 @@ class DefinitionFinder:
 
     fleet: Fleet
     transport: Transport
-    events: Events
+    events: Events | None
     like: Path | None = None
     image: str = ""
     source: Source | None = None
@@ -65,6 +73,10 @@ class DefinitionFinder:
 
     def _system(self, node: NodeFacts) -> str:
         return NodeReader(node.host, self.transport).read(operating_system())
+
+    def _note(self, message: str) -> None:
+        if self.events is not None:
+            self.events.note(message)
 
     def _check_rke(self, settings: RkeEtcd, targets: Sequence[NodeFacts]) -> None:
         if services := [node.name for node in targets if named_by_unit(self.fleet, node.host)]:
@@ -107,7 +119,7 @@ class DefinitionFinder:
                 bad.append(formatted("{}:{}: {}", node.name, path, error.message))
                 continue
             if found is not None:
-                self.events.note(
+                self._note(
                     _(
                         "no node has an etcd {noun}: its command is taken from {node}:{path}, as run {run} found it",
                         noun=noun_for(survey),
@@ -135,11 +147,9 @@ class DefinitionFinder:
         try:
             stored = definitions.parse(attached.members, _("the snapshot"))
             if members := [each for each in stored if each.runtime == kind_of(self.fleet)]:
-                self.events.note(
-                    _("no host has an etcd {noun}; using the definitions stored with the snapshot", noun=noun)
-                )
+                self._note(_("no host has an etcd {noun}; using the definitions stored with the snapshot", noun=noun))
                 if omitted := dict.fromkeys(name for each in members for name in each.omitted):
-                    self.events.note(
+                    self._note(
                         _(
                             "not stored because they may hold secrets, so not restored: {omitted}",
                             omitted=", ".join(omitted),
@@ -154,22 +164,62 @@ class DefinitionFinder:
                 )
             source = _("the snapshot's RKE state file")
             if attached.rke_state and (settings := etcd_settings(load_json(attached.rke_state, source), source)):
-                self.events.note(_("no host has an etcd {noun}; using the RKE state file in the snapshot", noun=noun))
+                self._note(_("no host has an etcd {noun}; using the RKE state file in the snapshot", noun=noun))
                 return settings
         except FormatError as error:
             problem = error.message
         problem = problem or _("the snapshot does not say how its members were started")
         if self.image:
-            self.events.note(_("{problem}; using RKE1's standard container", problem=problem))
+            self._note(_("{problem}; using RKE1's standard container", problem=problem))
             return RkeEtcd(self.image)
         raise Refused(
             _("no host has an etcd {noun}, and {problem}; nothing was changed", noun=noun, problem=problem),
             hint=_(
-                "for RKE1, add --like cluster.rkestate, or --image IMAGE for its standard container. Otherwise give "
+                "for RKE1, add --like cluster.rkestate to `recover` or `snapshot restore`, "
+                "or --image IMAGE for its standard container. Otherwise give "
                 "{definition} as --like FILE",
                 definition=runtime_of(self.fleet).hand.definition(),
             ),
         )
+
+
+def survivor_definition(survey: Survey, diagnosis: Diagnosis, finder: DefinitionFinder) -> Definition | None:
+    """Return the definition for a survivor if no host has an instance to copy; else None. Raises InputError, Refused."""
+    node = survivor_without_instance(survey, diagnosis)
+    if node is None or model_for(survey, node) is not None:
+        return None
+    made = finder.definitions(survey, diagnosis.seats, [node], lambda: _latest_attachments(survey, finder.transport))
+    check_ready(survey, finder.transport, made)
+    if node.data is None or data_places(survey, made).get(node.name, ("", ""))[0] not in (
+        node.data.path,
+        node.data.real,
+    ):
+        raise Refused(
+            _("that definition would not use the data that was found on {node}", node=node.name),
+            hint=_("give the definition that etcd had there as --like FILE"),
+        )
+    name = next((seat.name for seat in diagnosis.seats if seat.host == node.name), "")
+    return with_flags(made[node.name][0], {"name": name}) if name else made[node.name][0]
+
+
+def places_like(survey: Survey, finder: DefinitionFinder) -> dict[str, tuple[str, str]]:
+    """Return where `--like` keeps each host's data, if no host has an instance that says so."""
+    if finder.like is None or any(node.containers for node in survey.nodes):
+        return {}
+    return data_places(survey, finder.definitions(survey, (), [n for n in survey.nodes if n.accessible], Attachments))
+
+
+def _latest_attachments(survey: Survey, transport: Transport) -> Attachments:
+    try:
+        row = list_snapshots(reachable(survey.fleet, survey), transport, newest=1).newest
+        if row is None:
+            return Attachments(problem=_("no snapshot says how it was started"))
+        bucket = BucketStore(survey.fleet.s3, silent, transport) if survey.fleet.s3 else None
+        with scratch() as directory:
+            found = obtain(row, hosts_by_name(survey.fleet.hosts), transport, directory, silent, bucket)
+    except (InputError, Refused) as error:
+        return Attachments(problem=error.message)
+    return found.attachments or Attachments()
 
 
 def check_ready(survey: Survey, transport: Transport, made: Mapping[str, Made]) -> None:
@@ -198,7 +248,8 @@ def check_ready(survey: Survey, transport: Transport, made: Mapping[str, Made]) 
         return
     host = survey.node(next(iter(made))).host
     pulls = (
-        on_host(survey.fleet, host, runtime_of(survey.fleet, host).hand.get_image(each)) for each in sorted(lacking)
+        on_host(survey.fleet, host, manual.pull_image(runtime_of(survey.fleet, host).hand, each))
+        for each in sorted(lacking)
     )
     steps = [
         *(

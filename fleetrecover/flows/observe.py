@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
+from pathlib import Path
 
 from fleetrecover import __version__
 from fleetrecover.apply.events import Events
@@ -22,16 +23,18 @@ from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
 from fleetrecover.errors import Refused, Undetermined
 from fleetrecover.facts import Survey, WorkDir
+from fleetrecover.flows.new_hosts import DefinitionFinder, places_like, survivor_definition
 from fleetrecover.flows.salvage import examined
 from fleetrecover.flows.session import new_run, unless_held
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Transport
-from fleetrecover.planning.conclusion import Conclusion, combine, left_out
+from fleetrecover.planning.conclusion import Conclusion, combine, left_out, refused
 from fleetrecover.planning.methods.estimates import BULK, Link
 from fleetrecover.planning.methods.routes import data_size
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.snapshots import advice
+from fleetrecover.snapshots.fuller import with_fuller_snapshots
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kubernetes import query_control_plane
 from fleetrecover.survey.link import measure_link
@@ -72,6 +75,8 @@ def look(
         if run is None:
             diagnosis = with_snapshots(means, survey, diagnosis)
         refuse(diagnosis)
+        finder = _finder(means.fleet, means.transport, wish, means.events if run is None else None)
+        diagnosis = replace(diagnosis, definition=survivor_definition(survey, diagnosis, finder))
         work = look_at_work_dir(means, wish, survey, diagnosis)
         return planned(
             survey, diagnosis, wish, run or new_run(survey), work=work, link=link_for(means, survey, diagnosis)
@@ -113,7 +118,16 @@ def survey_for(
     """
     memory = memory or ReadCache()
     survey = settled_survey(fleet, transport, sleep, memory)
+    places = places_like(survey, _finder(fleet, transport, wish))
+    if any(node.data is None or places[node.name][0] != node.data.path for node in map(survey.node, places)):
+        memory.places = places
+        survey = settled_survey(fleet, transport, sleep, memory)
+    survey = with_fuller_snapshots(survey, transport, memory)
     return with_runs(examined(survey, transport, effective(wish, survey), memory), wish)
+
+
+def _finder(fleet: Fleet, transport: Transport, wish: RecoverOptions, events: Events | None = None) -> DefinitionFinder:
+    return DefinitionFinder(fleet, transport, events, Path(wish.like) if wish.like else None, wish.image)
 
 
 def with_runs(survey: Survey, wish: RecoverOptions) -> tuple[Survey, RecoverOptions]:
@@ -201,6 +215,12 @@ def concluded(
 
     With `wish`, also check that `recover` would do what the diagnosis promises.
     """
+    if wish is not None and diagnosis.refusal is None:
+        try:
+            definition = survivor_definition(survey, diagnosis, _finder(survey.fleet, transport, wish))
+            diagnosis = replace(diagnosis, definition=definition)
+        except Refused as error:
+            diagnosis = refused(diagnosis, error)
     hashes = take_hashes(survey, transport) if diagnosis.verdict is Verdict.HEALTHY else None
     health = judge_kubernetes(survey, query_control_plane(survey, transport))
     return with_kubernetes(combine(survey, diagnosis, hashes, wish), health)

@@ -22,8 +22,10 @@ from fleetrecover.cluster.leaders import leading
 from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.members import ClusterMember
 from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.diagnosis.advice import is_rke
 from fleetrecover.diagnosis.kubernetes import judge_kubernetes
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.diagnosis.rules.certificates import NO_CERTIFICATES
 from fleetrecover.diagnosis.rules.reachability import Again
 from fleetrecover.diagnosis.verification import Expectation, Verification, best_seen, expectation
 from fleetrecover.errors import CheckFailed, Degraded, FleetRecoverError, Held, Refused, StoppedPartWay, Undetermined
@@ -34,6 +36,7 @@ from fleetrecover.flows.salvage import assemble
 from fleetrecover.flows.session import Flow, NothingToDo, Observation, RunHandle, carry_out, hold_nodes
 from fleetrecover.language import _, counted, formatted, joined
 from fleetrecover.planning.agreement import check_agreement
+from fleetrecover.planning.alarms import stale_clients_warning
 from fleetrecover.planning.conclusion import (
     LEFT_OUT,
     Conclusion,
@@ -246,6 +249,7 @@ class _Run:
 
     def go(self, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> RecoveryReport:
         begun = self.means.clock()
+        warning = stale_clients_warning(survey)
         self.seen = best_seen(survey, diagnosis, self.wish)
         choice = diagnosis.choice
         applier = self.applier(survey, plan)
@@ -269,7 +273,8 @@ class _Run:
                 plan = rest
                 applier = self.applier(survey, plan)
                 self.apply(applier, plan)
-        return self.finish(survey, plan, choice, applier, begun)
+        report = self.finish(survey, plan, choice, applier, begun)
+        return replace(report, next=joined(" ", filter(None, (warning, report.next)))) if warning else report
 
     def applier(self, survey: Survey, plan: Plan) -> Driver:
         applier = Driver(
@@ -387,7 +392,7 @@ class _Run:
             missing=told.missing,
             hosts=len(seen.nodes),
             exit_code=since(told) if closed else 0,
-            next="" if told.verdict is Verdict.HEALTHY else rest_to_do(told),
+            next="" if told.verdict is Verdict.HEALTHY else rest_to_do(told, rke=is_rke(seen)),
             method=self.method,
             excluded=self.excluded,
             revision=plan.revision,
@@ -470,16 +475,12 @@ def judged(report: RecoveryReport) -> RecoveryReport:
 def go_on_or_back(hint: str | None, run: str, *, undoable: bool = True) -> str:
     """Return the hint on how to resume or undo a run that stopped part-way.
 
-    If `hint` names a command, that is the way to resume: repeating the same command would be refused again.
+    `hint` may name another command, so this one does not say to repeat the same.
     """
     back = _("; `fleetrecover undo {run}` rolls the run back", run=run) if undoable else ""
-    if hint and ("fleetrecover " in hint or "same command" in hint):
-        return formatted("{}{}", hint, back)
-    return _(
-        "{hint}fix that, then run the same command again to resume{returned}",
-        hint=hint + "; " if hint else "",
-        returned=back,
-    )
+    if hint:
+        return _("{hint}; `recover` then resumes the run{returned}", hint=hint, returned=back)
+    return _("fix that, then run the same command again to resume{returned}", returned=back)
 
 
 def worth(choice: Choice | None) -> str:
@@ -508,10 +509,13 @@ def once_more(seen: Survey, members: Sequence[ClusterMember], dead: frozenset[st
     return formatted("{}{}", RecoveryReport.again, then.if_gone(silent) if left else "")
 
 
-def rest_to_do(told: Conclusion) -> str:
+def rest_to_do(told: Conclusion, *, rke: bool = False) -> str:
     """Describe what is left to do after a successful recovery, with the next command."""
+    lacking = [each.advice for each in told.diagnosis.findings if each.waits and each.code == NO_CERTIFICATES.code]
+    if lacking:
+        return _("Left out for lack of certificates: {advice}", advice=joined("; ", dict.fromkeys(lacking)))
     if told.missing:
-        return reduced_cluster_advice(told.missing, len(told.judgement.members) + len(told.missing))
+        return reduced_cluster_advice(told.missing, len(told.judgement.members) + len(told.missing), rke=rke)
     return formatted("{}. {}", told.diagnosis.why, told.next)
 
 

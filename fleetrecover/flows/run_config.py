@@ -9,8 +9,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from fleetrecover.cluster.instances import ambiguous_instances, own_of
-from fleetrecover.diagnosis.advice import model_for
+from fleetrecover.cluster.instances import ambiguous_instances, model_for, own_of
 from fleetrecover.errors import InputError, RemoteError
 from fleetrecover.facts import KEPT_INFIX, NodeFacts
 from fleetrecover.language import _

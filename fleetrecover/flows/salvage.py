@@ -17,7 +17,6 @@ from pathlib import Path
 
 from fleetrecover import bounds
 from fleetrecover.apply.driver import Driver, scrubbed
-from fleetrecover.apply.instances import FATAL, STACK_LINES
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.losses import Effect
 from fleetrecover.cluster.options import RecoverOptions
@@ -29,6 +28,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.damage import has_corrupt_alarm, with_outliers
 from fleetrecover.errors import CommandFailed, FleetRecoverError, FormatError, InputError, Refused, RemoteError
 from fleetrecover.etcd import bbolt, integrity, snapshot
+from fleetrecover.etcd.output import FATAL, STACK_LINES
 from fleetrecover.etcd.pair import Base, BaseKind
 from fleetrecover.etcd.requests import LostKey
 from fleetrecover.etcd.salvage import (

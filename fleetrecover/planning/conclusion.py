@@ -10,8 +10,10 @@ from dataclasses import dataclass, replace
 
 from fleetrecover.cluster.members import live_seats
 from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.diagnosis.advice import is_rke, rke_advice
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, ranked, type_of
+from fleetrecover.diagnosis.quorum_lost import EXITS
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.reachability import HOST_NOT_MEMBER
 from fleetrecover.diagnosis.rules.runs import RUN_OPEN
@@ -60,7 +62,7 @@ def combine(
     """Return the conclusion for an existing diagnosis. With `wish`, a `recover` that would be refused is not suggested."""
     diagnosis = without_promises(diagnosis if wish is None else feasible(survey, diagnosis, wish))
     judgement = judge(survey, hashes, whole_fleet(survey))
-    checks = tuple(check for check in judgement.checks if check.name != CONTENT or hashes is not None)
+    checks = tuple(check for check in judgement.checks if not check.compares_content or hashes is not None)
     bad = [check for check in checks if not check.ok]
     if diagnosis.verdict is Verdict.HEALTHY and bad:
         found = [VERIFICATION_FAILED.on(None, name=check.name, detail=check.detail, advice=check.cure) for check in bad]
@@ -71,7 +73,7 @@ def combine(
     elif diagnosis.verdict is not Verdict.HEALTHY and not bad:
         checks += (CheckResult(_("nothing found"), False, diagnosis.why),)
     missing = non_voters(survey)
-    told = what_next(diagnosis, missing, len(survey.nodes))
+    told = what_next(diagnosis, missing, len(survey.nodes), rke=is_rke(survey))
     return Conclusion(diagnosis, replace(judgement, checks=checks), missing, told)
 
 
@@ -85,6 +87,8 @@ def non_voters(survey: Survey) -> tuple[str, ...]:
 def blocking_cause(diagnosis: Diagnosis) -> Finding | None:
     """Return the finding that blocks a recovery. A degraded cluster that only waits for the operator has none."""
     cause = diagnosis.cause
+    if cause is None:
+        return diagnosis.refusal
     blocked = diagnosis.remedy is Remedy.BLOCKED and diagnosis.verdict is not Verdict.DEGRADED
     return cause if cause is not None and (blocked or cause.code == REFUSED) else None
 
@@ -94,8 +98,8 @@ def blocked_by(cause: Finding) -> str:
     return _("Recovery is blocked: {cause}", cause=cause.message)
 
 
-def what_next(diagnosis: Diagnosis, missing: tuple[str, ...], hosts: int) -> str:
-    """Return the sentence that says what to type next."""
+def what_next(diagnosis: Diagnosis, missing: tuple[str, ...], hosts: int, *, rke: bool = False) -> str:
+    """Return the sentence that says what to type next. `rke` means that RKE manages the hosts."""
     if (cause := blocking_cause(diagnosis)) is not None:
         told = blocked_by(cause)
         return formatted("{} → {}", told, cause.advice) if cause.advice else formatted("{}.", told)
@@ -103,6 +107,10 @@ def what_next(diagnosis: Diagnosis, missing: tuple[str, ...], hosts: int) -> str
         return _("The cluster is available, but needs your action: {advice}.", advice=diagnosis.cause.advice)
     if diagnosis.remedy is Remedy.BLOCKED:
         return _("Recovery is blocked. See the findings above.")
+    if any(found.code == EXITS.code for found in diagnosis.findings):
+        return _(
+            "Next: fix that error. `fleetrecover recover{options}` then starts the members.", options=diagnosis.options
+        )
     verbs = {
         Remedy.RESET: _by_method(diagnosis),
         Remedy.START: _("will start the members that have their data, with no reset"),
@@ -125,7 +133,7 @@ def what_next(diagnosis: Diagnosis, missing: tuple[str, ...], hosts: int) -> str
             advice=joined("; ", dict.fromkeys(found.advice for found in waits)),
         )
     if missing:
-        return reduced_cluster_advice(missing, hosts)
+        return reduced_cluster_advice(missing, hosts, rke=rke)
     return _SEE_FINDINGS
 
 
@@ -157,7 +165,7 @@ def by_hand(found: Conclusion) -> str:
     return joined("; ", filter(None, advice)) or found.next
 
 
-def reduced_cluster_advice(missing: tuple[str, ...], hosts: int) -> str:
+def reduced_cluster_advice(missing: tuple[str, ...], hosts: int, *, rke: bool = False) -> str:
     """Return the sentence for a cluster that is available on fewer members than the inventory has hosts.
 
     >>> reduced_cluster_advice(("etcd2", "etcd3"), 3)
@@ -165,7 +173,7 @@ def reduced_cluster_advice(missing: tuple[str, ...], hosts: int) -> str:
     """
     count = hosts - len(missing)
     on = _("one member") if count == 1 else _("{members} of {total} members", members=count, total=hosts)
-    return ngettext(
+    advice = ngettext(
         "The cluster is available on only {on}. When {missing} is back (an empty disk is fine), run `fleetrecover "
         "recover`.",
         "The cluster is available on only {on}. When {missing} are back (empty disks are fine), run `fleetrecover "
@@ -174,6 +182,7 @@ def reduced_cluster_advice(missing: tuple[str, ...], hosts: int) -> str:
         on=on,
         missing=", ".join(missing),
     )
+    return formatted("{} {}", advice, rke_advice(missing)) if rke else advice
 
 
 @dataclass(frozen=True)
@@ -275,7 +284,9 @@ def left_out(diagnosis: Diagnosis, plan: Plan) -> Diagnosis:
         return replace(diagnosis, method=plan.method.name) if plan.method is not None else diagnosis
     told = {found.node for found in diagnosis.findings if found.waits}
     found = [
-        HOST_LEFT_OUT.on(name, reason=why, advice="" if name in told else why) for name, why in plan.left_out.items()
+        HOST_LEFT_OUT.on(name, reason=why, advice="" if name in told else why)
+        for name, why in plan.left_out.items()
+        if all(why != each.message for each in diagnosis.findings)
     ]
     return replace(diagnosis, remedy=Remedy.NONE, findings=(*diagnosis.findings, *found))
 

@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from fleetrecover import steps as s
+from fleetrecover.cluster.obstacles import is_read_only
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.supervisors import supervised_elsewhere
 from fleetrecover.diagnosis.advice import permission_advice_for
 from fleetrecover.diagnosis.finding import Finding, Severity
+from fleetrecover.diagnosis.rules.hosts import READ_ONLY
 from fleetrecover.diagnosis.rules.instances import (
     DATA_UNWRITABLE,
     ambiguous_instance_findings,
@@ -70,7 +72,9 @@ def _reasons(survey: Survey, node: NodeFacts, free: frozenset[str]) -> Iterator[
 
 def _unwritable(node: NodeFacts) -> Iterator[Finding]:
     data = node.data
-    if data is not None and data.unwritable:
+    if data is not None and is_read_only(node):
+        yield READ_ONLY.on(node.name, path=data.real)
+    elif data is not None and data.unwritable:
         yield DATA_UNWRITABLE.on(node.name, who=data.who, directory=data.unwritable, advice=_as_root(node))
 
 

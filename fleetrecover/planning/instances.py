@@ -2,26 +2,41 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from fleetrecover.cluster.instances import (
     called,
+    derived_instance,
+    future_instance,
+    model_for,
     named_container,
     noun_for,
     original_restart_policy,
     own_container,
     replacement_restart_policy,
 )
+from fleetrecover.cluster.options import Remedy
 from fleetrecover.commands.election import ElectionCandidate
-from fleetrecover.diagnosis.advice import no_container
+from fleetrecover.commands.paths import RunPaths
+from fleetrecover.diagnosis.advice import can_build_instance, no_container
+from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import Refused, Unsupported
-from fleetrecover.facts import Container, Definition, NodeFacts, Role
+from fleetrecover.etcd.membership import hex_id
+from fleetrecover.facts import Container, Definition, NodeFacts, Role, Survey
 from fleetrecover.language import _, formatted
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.fencing import remove_leftovers
+from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import (
+    EnsureImage,
+    OpenRun,
+    Preserve,
     RestorePolicy,
+    Stage,
     StartOriginal,
     StartRebuilt,
     Step,
+    stage,
 )
 
 
@@ -57,6 +72,56 @@ def require_instance(ctx: PlanContext, node: NodeFacts) -> Container:
             hint=no_container(ctx.survey, node),
         )
     return own
+
+
+def survivor_without_instance(survey: Survey, diagnosis: Diagnosis) -> NodeFacts | None:
+    """Return the survivor if the recovery has to create its instance first."""
+    if diagnosis.remedy is not Remedy.RESET or diagnosis.choice is None:
+        return None
+    node = survey.node(diagnosis.choice.survivor)
+    return node if own_container(survey, node) is None and can_build_instance(survey, node) else None
+
+
+def with_survivor_instance(survey: Survey, diagnosis: Diagnosis, run: str) -> Survey:
+    """Return the survey with the instance that `creating_instance` gives a survivor without one, as if it were fenced."""
+    node = survivor_without_instance(survey, diagnosis)
+    if node is None:
+        return survey
+    given = diagnosis.definition
+    future = future_instance(survey, node, given) if given is not None else derived_instance(survey, node)
+    if future is None or future.spec is None:
+        return survey
+    # With the state `existing`, it can never bootstrap a cluster if its disk is wiped later.
+    mine = {seat.id: seat.name for seat in diagnosis.seats if seat.host == node.name}
+    names = {seat.id: future.etcd_name if seat.id in mine else seat.name or hex_id(seat.id) for seat in diagnosis.seats}
+    cluster = {names[seat.id]: ",".join(seat.peer_urls) for seat in diagnosis.seats}
+    spec = runtime_of(survey.fleet, node.host).joiner(future.spec, name=future.name, initial_cluster=cluster)
+    fenced = replace(future, spec=spec, name=RunPaths.of(node.data, run).kept_name(future.name))
+    nodes = (replace(node, containers=(*node.containers, fenced)) if each is node else each for each in survey.nodes)
+    return replace(survey, nodes=tuple(nodes))
+
+
+def creating_instance(ctx: PlanContext, stages: list[Stage | None]) -> list[Stage | None]:
+    """Create the survivor's instance in the fence stage. The rest is planned again afterwards, with its real id."""
+    own = own_container(ctx.survey, ctx.survivor_node) if ctx.resets else None
+    if own is None or own.id or own.spec is None:
+        return stages
+    node, where = ctx.survivor_node, ctx.where(ctx.survivor_node)
+    model = model_for(ctx.survey, node)
+    create: list[Step] = [EnsureImage(*where, own.image, own.image_id, model.name)] if model is not None else []
+    create.append(Preserve(*where, own.spec, own.given_name, own.name, new=True))
+
+    def existing(step: Step) -> Step:
+        return replace(step, containers=tuple(filter(None, step.containers))) if isinstance(step, OpenRun) else step
+
+    fence = next((part for part in stages if part is not None and part.name == "fence"), None)
+    steps = [existing(step) for step in (fence.steps if fence is not None else ()) if step.node == node.name]
+    others = [lane for lane in (fence.lanes if fence is not None else ()) if lane[0].node != node.name]
+    first = stage(
+        "fence", _("Stop and fence etcd"), [*others, [*steps, *create]], [each.name for each in ctx.reachable]
+    )
+    ctx.notes.append(_("{node} has no etcd container; one is created from {image}", node=node.name, image=own.image))
+    return [first, *(part for part in stages if part is not fence)]
 
 
 def require_definition(ctx: PlanContext, node: NodeFacts, own: Container) -> Definition:

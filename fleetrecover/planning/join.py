@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from fleetrecover.cluster.instances import derived, named_container, original_restart_policy, own_container
 from fleetrecover.cluster.members import ClusterMember
 from fleetrecover.cluster.versions import OLDEST, image_version, survivor_version, version_of
+from fleetrecover.diagnosis.rules.hosts import obstacle
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.facts import Definition, NodeFacts, Role, Survey
 from fleetrecover.language import _
@@ -60,6 +61,8 @@ def cannot_join(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> str | 
     own = own_container(ctx.survey, node)
     if own is not None and own.spec is not None and (itself := ctx.runtime(node).joins_itself(own.spec)):
         return itself
+    if (found := obstacle(ctx.survey, node)) is not None:
+        return found.message
     return spans_filesystems(ctx, node) or wal_is_mount_point(ctx, node, contact) or lacks_space(ctx, node, contact)
 
 

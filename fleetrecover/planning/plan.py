@@ -19,6 +19,7 @@ class LeftOutReason(Enum):
     CANNOT_JOIN = auto()  # its disk or its definition does not allow it
     NEEDED_FOR_QUORUM = auto()  # stopping it for replacement might cost quorum
     VOTER_DISCONNECTED = auto()  # etcd refuses new members until another voter is back
+    NOT_INSTALLED = auto()  # it has neither an instance nor the files for one
     RESTORE_UNDER_WAY = auto()  # the restore began without it
 
 
@@ -75,8 +76,9 @@ class Plan:
 
     @property
     def postponed(self) -> dict[str, str]:
-        """The part of `left_out` that should still become members: every host that is not declared dead."""
-        dead = {name for name, reason in self.left_out_reasons.items() if reason is LeftOutReason.DECLARED_DEAD}
+        """The part of `left_out` that should still become members: every host that is neither declared dead nor bare."""
+        final = (LeftOutReason.DECLARED_DEAD, LeftOutReason.NOT_INSTALLED)
+        dead = {name for name, reason in self.left_out_reasons.items() if reason in final}
         return {name: message for name, message in self.left_out.items() if name not in dead}
 
     @property

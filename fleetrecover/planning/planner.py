@@ -8,7 +8,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from fleetrecover.cluster.certificates import files_missing
 from fleetrecover.cluster.declared_dead import resolved
+from fleetrecover.cluster.histories import without_data_of
 from fleetrecover.cluster.instances import original_restart_policy
 from fleetrecover.cluster.interrupted import superseded
 from fleetrecover.cluster.options import RecoverOptions, Remedy
@@ -17,15 +19,17 @@ from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.facts import Definition, NodeFacts, Survey, WorkDir
 from fleetrecover.language import _
+from fleetrecover.planning.alarms import stale_clients_warning, with_space_freed
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.fencing import resume_rolling_snapshots
 from fleetrecover.planning.fingerprint import fingerprint
 from fleetrecover.planning.guards import blocking_finding, check_plan
+from fleetrecover.planning.instances import creating_instance, with_survivor_instance
 from fleetrecover.planning.join import joiner_definition
 from fleetrecover.planning.methods.estimates import Link
 from fleetrecover.planning.methods.registry import REGISTRY
 from fleetrecover.planning.methods.selection import choose_method
-from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.plan import LeftOutReason, Plan
 from fleetrecover.planning.repair import repair_stages
 from fleetrecover.planning.revision import decide_revision, restart_clients
 from fleetrecover.planning.run_record import needs_closing, recovery_manifest
@@ -53,6 +57,7 @@ def make_plan(
     """
     if diagnosis.remedy is Remedy.BLOCKED:
         raise Refused(diagnosis.why)
+    seen, survey = survey, without_data_of(survey, diagnosis.given_up)
     wish = resolved(survey, wish)
     for node in survey.nodes:
         rt = runtime_of(survey.fleet, node.host)
@@ -69,8 +74,9 @@ def make_plan(
         survey, diagnosis, known = superseded(survey, known.run), replace(diagnosis, open_run=None), None
     if known is not None:
         run, started = known.run, known.started
+    survey = with_survivor_instance(survey, diagnosis, run)
     ctx = PlanContext.of(survey, diagnosis, wish, run=run, started=started, tool=tool, work_dir=work, link=link)
-    plan = build_plan(ctx, diagnosis)
+    plan = build_plan(ctx, diagnosis, seen if diagnosis.given_up else None)
     check_plan(survey.fleet, plan)
     blocker = blocking_finding(survey, plan.steps)
     if blocker is not None:
@@ -87,12 +93,16 @@ def definition_like(survey: Survey, node: NodeFacts, model: NodeFacts) -> Defini
     return joiner_definition(ctx, node, model)[0]
 
 
-def build_plan(ctx: PlanContext, diagnosis: Diagnosis) -> Plan:
-    """Assemble the plan for the diagnosed remedy. `make_plan` also checks it."""
-    stages, joins = _remedy_stages(ctx, diagnosis)
+def build_plan(ctx: PlanContext, diagnosis: Diagnosis, seen: Survey | None = None) -> Plan:
+    """Assemble the plan for the diagnosed remedy. `make_plan` also checks it.
+
+    `seen` still has the sides that are given up, because the new revision has to be above theirs too.
+    """
+    stages, joins = _remedy_stages(ctx, diagnosis, seen)
     closing = None
     if ctx.remedy is not Remedy.NONE:
-        stages = _with_units(ctx, stages)
+        stages = with_space_freed(ctx, _with_units(ctx, creating_instance(ctx, stages)), joins)
+        ctx.notes.extend(filter(None, [stale_clients_warning(ctx.survey)]))
         opened = [node for node in ctx.reachable if needs_closing(ctx, node, stages)]
         lanes = [
             [*restart_clients(ctx, node), *resume_rolling_snapshots(ctx, node), FinishRun(*ctx.where(node))]
@@ -113,19 +123,26 @@ def build_plan(ctx: PlanContext, diagnosis: Diagnosis) -> Plan:
         dead=tuple(sorted(ctx.options.dead)),
         method=ctx.method,
         undoable=recovery_manifest(ctx, ctx.survivor).kind == Remedy.RESET or ctx.names_only,
-        left_out_reasons=dict(ctx.left_out_reasons),
+        left_out_reasons={name: _reason(ctx, name) for name in ctx.left_out_reasons},
         revision=ctx.revision,
     )
 
 
-def _remedy_stages(ctx: PlanContext, diagnosis: Diagnosis) -> tuple[list[Stage | None], list[str]]:
+def _reason(ctx: PlanContext, host: str) -> LeftOutReason:
+    """Return why a host is left out. The run does not stay open for one on which etcd is not installed."""
+    node, reason = ctx.survey.node(host), ctx.left_out_reasons[host]
+    bare = reason is LeftOutReason.CANNOT_JOIN and not node.containers and files_missing(node)
+    return LeftOutReason.NOT_INSTALLED if bare else reason
+
+
+def _remedy_stages(ctx: PlanContext, diagnosis: Diagnosis, seen: Survey | None) -> tuple[list[Stage | None], list[str]]:
     """Return the stages of the remedy and the hosts that join. Sets `ctx.survivor`, `ctx.revision` and `ctx.method`."""
     run = ctx.open_run
     if ctx.remedy is Remedy.RESET and diagnosis.choice is not None:
         # Once a run has moved data its survivor is fixed: the logs in place are no longer those that were compared.
         fixed = run is not None and run.pinned and run.kind == Remedy.RESET
         ctx.survivor = run.survivor if run is not None and fixed else diagnosis.choice.survivor
-        ctx.revision = decide_revision(ctx, diagnosis.choice)
+        ctx.revision = decide_revision(replace(ctx, survey=seen or ctx.survey), diagnosis.choice)
         ctx.method = choose_method(ctx, survivor_is_fixed=fixed)
         method = REGISTRY[ctx.method.name]
         if refusals := method.refusals(ctx):

@@ -15,6 +15,7 @@ from fleetrecover.cluster.instances import (
 )
 from fleetrecover.cluster.leaders import leading
 from fleetrecover.cluster.members import ClusterMember, is_following_learner, own_id, quorum, voting
+from fleetrecover.cluster.obstacles import cannot_run
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.placement import changes, displaced, misplaced
 from fleetrecover.cluster.replica import Replica, rebootstrapped
@@ -266,7 +267,7 @@ def _plan_host(
     # it has acknowledged.
     usable = member is not None and own_id(node) == member.id and node.has_member and not node.damage
     usable = usable and node.name not in rebootstrapped(ctx.survey) and not Replica.of(node).lost_wal_entries
-    usable = usable and not is_empty_but_diverged(ctx.survey, node)
+    usable = usable and not is_empty_but_diverged(ctx.survey, node) and not cannot_run(node)
     current = named_container(ctx.survey, node)
     if usable and current is not None and current.role is Role.JOINING and current.made_by == ctx.run:
         work.growing.insert(work.begun(), (node, member))

@@ -8,15 +8,18 @@ from fleetrecover.language import _
 
 LOOK = _("`fleetrecover diagnose` says what to do")
 
-_BY_CHECK: Mapping[str, str] = {
+_BY_RECOVER: Mapping[str, str] = {
     "members": _("`fleetrecover recover` adds the missing members; `fleetrecover diagnose` shows details"),
     "healthy": _("`fleetrecover diagnose` shows the cause; `fleetrecover recover` repairs what it can"),
-    "same content": _("run `fleetrecover verify` again"),
-    "revision": _("stop writing to the cluster; `fleetrecover diagnose` shows which side has more data"),
     "no force flag": _("`fleetrecover recover` removes the flag"),
     "restart policies": _("`fleetrecover recover` restores them"),
     "no second container": _("`fleetrecover recover` removes the leftover container"),
     "no returned member": _("`fleetrecover recover` fences it and adds it as a new member"),
+}
+_BY_CHECK: Mapping[str, str] = {
+    **_BY_RECOVER,
+    "same content": _("run `fleetrecover verify` again"),
+    "revision": _("stop writing to the cluster; `fleetrecover diagnose` shows which side has more data"),
 }
 
 
@@ -35,5 +38,4 @@ def without_recover(check: str) -> str:
     >>> without_recover("members")
     '`fleetrecover diagnose` says what to do'
     """
-    advice = advice_for(check)
-    return LOOK if "`fleetrecover recover`" in advice else advice
+    return LOOK if check in _BY_RECOVER else advice_for(check)

@@ -10,13 +10,15 @@ from itertools import zip_longest
 from rich.console import Console
 
 from fleetrecover.cluster.options import Remedy
+from fleetrecover.diagnosis.advice import is_rke
 from fleetrecover.diagnosis.finding import Finding, Severity, type_of
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.instances import CRASH_LOOP
 from fleetrecover.diagnosis.rules.replicas import POSSIBLE_LOSS
+from fleetrecover.diagnosis.suggestions import RECOVER, Rerun
 from fleetrecover.facts import Survey
 from fleetrecover.language import _, counted, formatted, joined, ngettext, term
-from fleetrecover.language.message import Message, map_fields
+from fleetrecover.language.message import Message, field_values, map_fields, parse
 from fleetrecover.planning.conclusion import blocking_cause, non_voters, what_next
 from fleetrecover.planning.plan import Plan
 from fleetrecover.report.confirmation import print_summary
@@ -39,10 +41,15 @@ def print_diagnosis(
 ) -> None:
     """Print the verdict, the hosts, the survivor, the data loss, the findings and the next command.
 
-    `whole` prints every detail. Otherwise notes and warnings give way on a small terminal; errors and the data loss never do.
+    `whole` prints every detail. Otherwise notes and warnings give way on a small terminal, and then the hosts. Errors,
+    the data loss and the way out of a blocked recovery never do.
     `again` is the command that was typed.
     """
     findings = _listed(diagnosis) if whole else _beside_data_loss(diagnosis)
+    # Findings are hidden from the end.
+    kept = [each for each in findings if each.severity is Severity.ERROR or _is_way_out(diagnosis, each)]
+    spare = [each for each in findings if each not in kept]
+    findings = [*kept, *spare]
 
     def show(to: Console, cut: Cut) -> None:
         if whole:
@@ -58,13 +65,19 @@ def print_diagnosis(
             print_choice(to, survey, diagnosis)
             _print_findings(to, diagnosis, findings, cut, formatted("{}{} -v", again, diagnosis.options))
         to.print()
-        print_next(to, diagnosis, what_next(diagnosis, non_voters(survey), len(survey.nodes)))
+        print_next(to, diagnosis, what_next(diagnosis, non_voters(survey), len(survey.nodes), rke=is_rke(survey)))
 
     def cuts() -> Iterator[Cut]:
-        yield from (fewer := [*of_findings(findings, WHOLE)])
+        yield from (fewer := [*of_findings(spare, WHOLE)])
         yield replace([WHOLE, *fewer][-1], nodes=True)
 
     fitting(out, show, iter(()) if whole else cuts())
+
+
+def _is_way_out(diagnosis: Diagnosis, finding: Finding) -> bool:
+    """Return whether a finding offers another command than the `recover` that is blocked, such as a restore."""
+    offered = (value for value in field_values(finding.advice) if isinstance(value, Rerun))
+    return diagnosis.remedy is Remedy.BLOCKED and any(each.arguments != RECOVER.arguments for each in offered)
 
 
 def print_judged(out: Console, survey: Survey, diagnosis: Diagnosis, findings: Sequence[Finding], cut: Cut) -> None:
@@ -114,13 +127,13 @@ def _beside_data_loss(diagnosis: Diagnosis) -> list[Finding]:
         finding
         for finding in _listed(diagnosis)
         if not (summed_up and finding.code == POSSIBLE_LOSS.code)
-        and not (cause is not None and finding.message in cause.message)
+        and not (cause is not None and _quotes(cause.message, finding))
     ]
 
 
 def _cause(diagnosis: Diagnosis) -> list[Finding]:
     """Return the finding that is printed apart from the others: it blocks the recovery, or is the verdict's reason."""
-    cause = diagnosis.cause
+    cause = diagnosis.cause or diagnosis.refusal
     explains = cause is not None and cause.advice and diagnosis.why == cause.message
     return [cause] if cause is not None and (explains or blocking_cause(diagnosis)) else []
 
@@ -134,7 +147,30 @@ def _listed(diagnosis: Diagnosis) -> list[Finding]:
 
 def _said(finding: Finding, why: str) -> bool:
     """Return whether a finding has no advice and only repeats the verdict's reason."""
-    return not finding.advice and finding.message.removeprefix(f"{finding.node}: ") in why
+    return not finding.advice and _quotes(why, finding)
+
+
+def _quotes(text: str, finding: Finding) -> bool:
+    """Return whether a text is a finding's message or was built from it, with or without the node's name."""
+    parts = [text, *field_values(text)]
+    match _opening(finding.message):
+        case (finding.node, ": ", reason) if reason in parts:
+            return True
+    return finding.message in parts
+
+
+def _opening(text: object) -> tuple[object, ...]:
+    """Return the fields and literal texts of a message's template in order, with a nested first field resolved."""
+    if not isinstance(text, Message):
+        return (text,)
+    first, *rest = (part if isinstance(part, str) else text.fields[part.name] for part in parse(text.template) or ("",))
+    return (*_opening(first), *rest)
+
+
+def _is_labelled(finding: Finding) -> bool:
+    """Return whether the message is `NODE: …`, so that several nodes can share it without changing another word."""
+    first, second, *__ = (*_opening(finding.message), "")
+    return finding.node is not None and first == finding.node and str(second).startswith(": ")
 
 
 def merged(findings: Sequence[Finding]) -> list[Finding]:
@@ -147,11 +183,8 @@ def merged(findings: Sequence[Finding]) -> list[Finding]:
     kept: dict[tuple[str, str], list[Finding]] = {}
     for each in findings:
         finding = each if each.node else replace(each, node=nodes.get(each.message))
-        whose = finding.node if finding.node and finding.message.startswith(_OF_ONE.format(finding.node)) else None
-        # An `ssh` command is for one host, so its advice cannot be merged.
-        of_one = whose is None or "`ssh " in finding.advice
-        advice = finding.advice if of_one else _named(finding.advice, whose or "", "\0")
-        words = (_named(finding.message, whose, "\0") if whose else finding.message, advice)
+        whose = finding.node if _is_labelled(finding) else None
+        words = (_named(finding.message, whose, "\0"), _named(finding.advice, whose, "\0"))
         same = kept.setdefault(words, [])
         same += [finding] if all(finding.node != other.node for other in same) else []
     for message, advice in [words for words in kept if words[1]]:
@@ -161,35 +194,25 @@ def merged(findings: Sequence[Finding]) -> list[Finding]:
     return [_together(same) for same in kept.values()]
 
 
-_OF_ONE = "{}: "
-"""The prefix of a message that can be merged for several nodes without changing any other word."""
-
-
 def _together(same: Sequence[Finding]) -> Finding:
     first, names = same[0], ", ".join(finding.node or "" for finding in same)
-    if first.node is None or len(same) == 1 or not first.message.startswith(_OF_ONE.format(first.node)):
+    if len(same) == 1 or not _is_labelled(first):
         return first
-    node = first.node
-
-    def renamed(value: object) -> object:
-        text = _named(str(value), node, names)
-        return value if text == str(value) else text
-
-    message, advice = (
-        map_fields(text, renamed) if isinstance(text, Message) else _named(text, node, names)
-        for text in (first.message, first.advice)
+    return replace(
+        first, message=_named(first.message, first.node, names), advice=_named(first.advice, first.node, names)
     )
-    return replace(first, message=message, advice=advice)
 
 
-def _named(text: str, node: str, instead: str) -> str:
-    """Return the text with a node's name replaced."""
-    return re.sub(rf"(?<![\w.-]){re.escape(node)}(?![\w-]|\.\w)", lambda _: instead, text)
+def _named(text: str, node: str | None, instead: str) -> str:
+    """Return the text with every field that is a node's name replaced. A command for that node stays as it is."""
+    return text if node is None else map_fields(text, lambda value: instead if value == node else value)
 
 
 def print_finding(out: Console, finding: Finding, *, advise: bool = True) -> None:
     """Print one finding, followed by its advice if `advise` is set."""
-    named = finding.node and finding.message.startswith((finding.node, f"member {finding.node} "))
+    opening = [part for part in _opening(finding.message)[:2] if isinstance(part, str)]
+    # A list of hosts, and a message from a saved survey, are plain text.
+    named = any(finding.node in re.split("[,:'] ?| ", part)[:2] for part in opening)
     where = f"{finding.node}: " if finding.node and not named else ""
     prose(out, where + finding.message, first=formatted("  {:7} ", term(finding.severity.value)), then=" " * 10)
     if finding.advice and advise:

@@ -34,6 +34,7 @@ from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Definition, Rol
 from fleetrecover.language import _
 from fleetrecover.limits import STOP_GRACE
 from fleetrecover.model import Command, Result
+from fleetrecover.runtime import manual
 from fleetrecover.runtime.base import Defined, InstanceState, Listed, Read
 from fleetrecover.runtime.container_definitions import ContainerDefinitions
 from fleetrecover.runtime.container_facts import containers_in, helpers_in, writable_mounts
@@ -98,11 +99,11 @@ class ContainerManualCommands:
         if "permission denied" in said:
             return _(
                 "the login user may not use the container runtime: set `sudo = true` under [ssh] in hosts.toml, or "
-                "add the user to the runtime's group on that host (`sudo usermod -aG docker USER`, then log in again)"
+                "add the user to the group docker on that host"
             )
         if "not found" in said or ("no such file" in said and "sock" not in said):
             return _("there is no `{cli}` in the login user's PATH: set `cli` under [etcd] in hosts.toml", cli=self.cli)
-        start = typed("systemctl start docker")
+        start = typed(manual.start_unit("docker"))
         return _(
             "start the container runtime with `{start}`. Until then, etcd cannot be stopped or started there",
             start=start,

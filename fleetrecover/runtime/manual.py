@@ -45,7 +45,7 @@ def remove(hand: ManualCommands, name: str, *, armed: bool = False) -> str:
 
 
 def copy_out(hand: ManualCommands, name: str, path: str, to: str) -> str:
-    """Copy a directory out of an instance, which must not have been stopped: the kubelet then deletes its files."""
+    """Copy a directory out of an instance."""
     return hand.copy_out(name, path, to)
 
 
@@ -54,14 +54,10 @@ def pull_image(hand: ManualCommands, image: str) -> str:
     return hand.get_image(image)
 
 
-def move_data(hand: ManualCommands, running: str | None, data: DataDir | None, suffix: str) -> str:
-    """Stop the `running` instance, if any, and rename the member's data and a separate WAL directory."""
-    return _all(hand.stop(running) if running else "", _move_member(data, suffix))
-
-
-def _move_member(data: DataDir | None, suffix: str) -> str:
+def move_data(data: DataDir | None, suffix: str, *, after: str = "") -> str:
+    """Rename a member's data and a separate WAL directory, `after` the command that stops its etcd."""
     places = [f"{data.real if data is not None else DEFAULT_DATA}/member", *([data.wal] if data and data.wal else [])]
-    return _all(*(join(("mv", place, f"{place}.{suffix}")) for place in places))
+    return _all(after, *(join(("mv", place, f"{place}.{suffix}")) for place in places))
 
 
 def move_file(path: str, to: str) -> str:
@@ -115,6 +111,11 @@ def release_unit(name: str, *, start: bool) -> str:
 def switch_cron(file: str, off: str = "") -> str:
     """Comment out the lines of a cron file that match the pattern `off`. Without one, restore all such lines."""
     return join(("sed", "-i", f"/{off}/s/^/{MARK}/" if off else f"s/^{MARK}//", file))
+
+
+def rke_rotate_certificates() -> str:
+    """Have RKE issue new certificates from the same CA; typed where cluster.yml is."""
+    return "rke cert rotate"
 
 
 def rke_up() -> str:

@@ -7,15 +7,14 @@ to `_ENGINE`; for another orchestrator, add its labels to `_LABELLED`.
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import lru_cache
 from itertools import pairwise
 
-from fleetrecover.commands.supervisors import MARK
 from fleetrecover.facts import Container, Supervisor, SupervisorKind
 from fleetrecover.language import _
+from fleetrecover.runtime import manual
 
 MANAGERS = ("kubelet", "swarm", "scheduler", "unit", "cron", "compose")
 """All values of `Manager.code`."""
@@ -64,10 +63,7 @@ def _swarm(labels: Mapping[str, str]) -> Manager | None:
         "swarm",
         name,
         _("is a task of the swarm service {name}: swarm replaces it when it stops", name=name),
-        _(
-            "`docker service scale {name}=0` on a swarm manager, and run etcd as plain containers during the recovery",
-            name=shlex.quote(name),
-        ),
+        _("scale the service {name} to 0, and run etcd as plain containers during the recovery", name=name),
     )
 
 
@@ -111,17 +107,12 @@ def _compose(labels: Mapping[str, str]) -> Manager | None:
 
 
 def _quadlet_advice(unit: str) -> str:
-    name = shlex.quote(unit)
     return _(
-        "stopping {name} removes the container, so save its command first (`podman inspect`, `systemctl cat {name}`). "
-        "Then run `systemctl stop {name}`, move its .container file away and run `systemctl daemon-reload`. Recreate "
-        "the container by hand on the same data, without --rm, and recover as usual",
-        name=name,
+        "stopping {name} removes the container, so save its command first (run-config prints it). Then stop the unit, "
+        "move its .container file away and reload systemd. Recreate the container by hand on the same data, without "
+        "--rm, and recover as usual",
+        name=unit,
     )
-
-
-def _unit_off(unit: str) -> str:
-    return f"systemctl disable --now {shlex.quote(unit)}"
 
 
 BACK = _("once the cluster is healthy, re-enable the unit by running the same command with `enable`")
@@ -177,7 +168,7 @@ def _of_starter(starter: Supervisor, container: Container) -> Manager | None:
         _("is started by the unit {starter}", starter=starter.name),
         _("lets the container be recovered as usual; {returned}", returned=BACK),
         starter=starter,
-        command=_unit_off(starter.name),
+        command=manual.disable_unit(starter.name),
     )
 
 
@@ -188,12 +179,12 @@ def _off(file: str, line: str, word: str) -> str:
     """Return the command that comments out a cron line, matched by the container CLI and, if present, the word after it."""
     engine = next((name for name in ("docker", "podman", "nerdctl") if name in line), word)
     known = f"{engine}.*{word}" if re.search(f"{engine}.*{re.escape(word)}", line) else engine
-    return shlex.join(["sed", "-i", f"/{known}/s/^/{MARK}/", file])
+    return manual.switch_cron(file, known)
 
 
 def on_again(file: str) -> str:
     """Return the command that uncomments every line that `_off` disabled in the file."""
-    return shlex.join(["sed", "-i", f"s/^{MARK}//", file])
+    return manual.switch_cron(file)
 
 
 _COMPOSE = re.compile(
@@ -224,11 +215,10 @@ def _by_compose(starter: Supervisor, container: Container) -> Manager | None:
     if starter.kind is SupervisorKind.CRON:
         what, advice, command = runs[0].strip()[:120], OFF, _off(starter.name, runs[0], "compose")
     else:
-        command = _unit_off(starter.name)
+        command = manual.disable_unit(starter.name)
         what = _("runs docker compose on its project {project}", project=project)
         advice = _(
-            "stops it. If that removes the container, `docker compose up --no-start` in its directory recreates it on "
-            "the same data; {returned}",
+            "stops it. If that removes the container, the recovery creates another on the same data; {returned}",
             returned=BACK,
         )
     return Manager(

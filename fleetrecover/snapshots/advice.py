@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
-from fleetrecover.checks.snapshots import SNAPSHOTS_UNREADABLE
+from fleetrecover.checks.snapshots import NO_SNAPSHOT, SNAPSHOTS_UNREADABLE
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.finding import Finding, Severity, ranked
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.runs import restore_under_way
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import Survey
+from fleetrecover.language import _
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.snapshots.catalogue import Catalogue, snapshot_finding
 from fleetrecover.snapshots.listing import list_snapshots, readable_log
@@ -52,6 +53,10 @@ def advised_by(look: Callable[[], Catalogue], survey: Survey, diagnosis: Diagnos
         )
     else:
         finding = snapshot_finding(found, log_readable=readable_log(survey))
+        unread = [*(node.name for node in survey.nodes if not node.reachable), *(place for place, __ in found.problems)]
+        if finding is not None and finding.code == NO_SNAPSHOT.code and unread:
+            problem = _("{places} could not be read", places=", ".join(unread))
+            finding = SNAPSHOTS_UNREADABLE.on(None, problem=problem, advice="")
     if finding is None:
         return diagnosis
     return replace(diagnosis, findings=ranked([*diagnosis.findings, finding]))

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from fleetrecover.cluster.obstacles import ROOT
 from fleetrecover.commands import snapshots as commands
-from fleetrecover.diagnosis.advice import ROOT, permission_advice, refuse
+from fleetrecover.diagnosis.advice import permission_advice, refuse
 from fleetrecover.errors import RemoteError
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, Transport

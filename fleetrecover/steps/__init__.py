@@ -34,7 +34,7 @@ from fleetrecover.steps.data import (
     quarantine_removed,
 )
 from fleetrecover.steps.dependents import ROLLING, StartNeighbours, StartStopped, StopNeighbours
-from fleetrecover.steps.members import AddMember, DisarmAlarm, Join, Promote, RemoveMember, UpdateMember
+from fleetrecover.steps.members import AddMember, DisarmAlarm, FreeSpace, Join, Promote, RemoveMember, UpdateMember
 from fleetrecover.steps.reseed import AdoptSeed, BootSeed, ProveSeed, SeedData
 from fleetrecover.steps.runs import BeginUndo, CloseEarlier, FinishRun, MarkUndone, OpenRun, RemoveRun
 from fleetrecover.steps.salvage import AssemblePair
@@ -71,6 +71,7 @@ __all__ = [
     "Fence",
     "FenceTarget",
     "FinishRun",
+    "FreeSpace",
     "GiveNameBack",
     "HoldUnit",
     "IsolatedCopy",

@@ -54,19 +54,25 @@ class Fence(ActionStep):
 
 @dataclass(frozen=True)
 class Preserve(ActionStep):
-    """Create a stopped twin of a container that a unit runs with `--rm`, because later steps need one that persists."""
+    """Create a stopped twin of a container that a unit runs with `--rm`, because later steps need one that persists.
 
-    words: ClassVar[str] = _("back up the container")
+    With `new`, the survivor has no container at all, and this becomes its own.
+    """
+
+    words: ClassVar[str] = _("create a stopped container")
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
 
     spec: Definition
     name: str
     keep_as: str
+    new: bool = False
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
         return (rt.preserve(self.spec, self.keep_as, self.paths.run),)
 
     def explain(self, rt: Runtime) -> Explained:
+        if self.new:
+            return self.said(_("create a stopped container, which becomes {name}", name=self.name), rt=rt)
         title = _(
             "create {keep_as} as a stopped copy of {name}, which is deleted when it stops",
             keep_as=self.keep_as,

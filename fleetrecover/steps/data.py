@@ -175,7 +175,8 @@ class RaiseCommit(Step):
 class Quarantine(Step):
     """Reset the copy in a container without a network, query it, record the proof and stop it.
 
-    With `bump`, the revision is raised by that much once the reset has applied the log.
+    With `bump`, the revision is raised by that much once the reset has applied the log. With `shrinks`, the database
+    is compacted before that: afterwards it would take a write to allow a compaction, and NOSPACE allows none.
     """
 
     words: ClassVar[str] = _("reset the copy in isolation")
@@ -188,12 +189,14 @@ class Quarantine(Step):
     min_revision: int
     ended: int = 0  # the term in which the original's log ends
     bump: int = 0
+    shrinks: bool = False
 
     def explain(self, rt: Runtime) -> Explained:
         etcdctl = " ".join(rt.exec(self.container, (), ("etcdctl",)))
         commands = (
             actions.rename_part(self.paths, "work", "booted").command.display,
             rt.shown(self.spec),
+            *([f"{etcdctl} … compact --physical <its revision>; defrag"] if self.shrinks else ()),
             *(bump_in_place(self, rt, self.container, "booted", rt.shown(self.spec)) if self.bump else ()),
             f"{etcdctl} … endpoint health; endpoint status; member list; endpoint hashkv",
             rt.stop(self.container).command.display,

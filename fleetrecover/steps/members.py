@@ -91,6 +91,28 @@ class DisarmAlarm(Step):
 
 
 @dataclass(frozen=True)
+class FreeSpace(Step):
+    """Compact and defragment a member's database, which must then fit `quota` bytes. The `last` one disarms the alarm."""
+
+    words: ClassVar[str] = _("compact and defragment")
+    tasks: ClassVar[tuple[str, ...]] = ("start",)
+    patience: ClassVar[float] = limits.DEFRAGMENT
+
+    quota: int
+    last: bool
+
+    def explain(self, rt: Runtime) -> Explained:
+        words = ("compact --physical <its revision>", "defrag", *(["alarm disarm"] if self.last else []))
+        return Explained(
+            _("compact and defragment the database, which discards its history"),
+            tuple(command for each in words for command in asked(rt, self.node, each)),
+            _("the alarm NOSPACE is raised"),
+            _("the database is below its quota"),
+            _("not possible; every key keeps its current value"),
+        )
+
+
+@dataclass(frozen=True)
 class AddMember(Step):
     """Add the node as a member, as a learner on etcd 3.4 and later. The request goes to `leader`."""
 

@@ -18,7 +18,7 @@ from typing import Any
 
 from fleetrecover import limits
 from fleetrecover.cluster.host_names import with_local_host_names
-from fleetrecover.cluster.instances import files_on_host, own_of
+from fleetrecover.cluster.instances import derived_instance, files_on_host, own_of
 from fleetrecover.cluster.members import peer_addresses
 from fleetrecover.cluster.run_data import adopted, evidence_backup
 from fleetrecover.commands import evidence, probes
@@ -34,6 +34,7 @@ from fleetrecover.facts import (
     AWAITS_QUORUM,
     FORBIDDEN,
     IN_CONTAINER,
+    Certificate,
     Container,
     DataDir,
     EtcdStatus,
@@ -48,6 +49,7 @@ from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, ReportingTransport, Result, Transport
 from fleetrecover.remote import look_at
 from fleetrecover.runtime import Listed, across_hosts, runtime_of, starters, wanted_name
+from fleetrecover.survey.causes import likely_probes, with_causes
 from fleetrecover.survey.etcd_users import with_etcd_users
 from fleetrecover.survey.reader import NodeReader, ReadCache, database_head, read_remote_db, stamped
 from fleetrecover.survey.wal import first_files, read_remote_log, received
@@ -92,7 +94,7 @@ def _take(
     sleep: Callable[[float], None] = time.sleep,
     clock: Callable[[], float] = time.monotonic,
 ) -> Survey:
-    survey = with_etcd_users(_look(fleet, transport, logs, memory), transport)
+    survey = _complete(fleet, transport, logs, memory)
     if not logs:
         return survey
     from fleetrecover.survivor.evidence import may_be_electing  # noqa: PLC0415 - imported while the nodes answer
@@ -114,7 +116,13 @@ def _take(
                 break
         else:
             return survey
-    return with_etcd_users(_look(fleet, transport, logs, memory), transport)
+    return _complete(fleet, transport, logs, memory)
+
+
+def _complete(fleet: Fleet, transport: Transport, logs: bool, memory: ReadCache) -> Survey:
+    """Read every node, and then what depends on the facts of the others."""
+    survey = with_etcd_users(_look(fleet, transport, logs, memory), transport)
+    return _with_donors(_with_future_certificates(survey, transport), transport) if logs else survey
 
 
 def _told(transport: Transport, names: Sequence[str], most: float) -> AbstractContextManager[None]:
@@ -209,9 +217,15 @@ def _look(fleet: Fleet, transport: Transport, logs: bool, memory: ReadCache) -> 
             reader = NodeReader(host, transport)
         places = _places(fleet, node) or memory.places.get(node.name, default)
         if logs:
-            soon = (*memory.probes(node.name), *_outside(fleet, node, peers), *memory.along)
+            soon = (
+                *memory.probes(node.name),
+                *_outside(fleet, node, peers),
+                *likely_probes(fleet, node),
+                *memory.along,
+            )
             reader.foresee([*soon, *_soon(fleet, reader, node, places)])
             seen = _surroundings(fleet, reader, _second_look(fleet, reader, node, places, memory), peers)
+            seen = with_causes(fleet, reader, seen)
         else:
             reader.foresee(_soon(fleet, reader, node, places))
             seen = _second_look(fleet, reader, node, places, None)
@@ -609,8 +623,6 @@ def _outside(
 def _surroundings(fleet: Fleet, reader: NodeReader, node: NodeFacts, peers: Mapping[str, tuple[str, int]]) -> NodeFacts:
     """Add the file modification times and the results of the `_outside` probes to the facts."""
     root = node.log_path or posixpath.join(node.data.real if node.data else DEFAULT_DATA, "member")
-    from fleetrecover.cluster.certificates import read_certificate  # noqa: PLC0415 - imported while the nodes answer
-
     certificates, ports_probe, others = _outside(fleet, node, peers)
     wanted = (*stamped(root, node.log_wal or "")[1:], certificates, ports_probe)
     *results, who = reader.batch([*wanted, others])
@@ -618,18 +630,69 @@ def _surroundings(fleet: Fleet, reader: NodeReader, node: NodeFacts, peers: Mapp
     signs, made, found, ports = (
         reader.attempt(probe, result)[0] for probe, result in zip(wanted, results, strict=True)
     )
-    moment = datetime.now(UTC).timestamp() + (node.clock_offset or 0.0)
-    at = datetime.fromtimestamp(moment, UTC)
     return replace(
         node,
         signs=signs or (),
-        certificates=reader.tried("certificates", lambda: tuple(read_certificate(each, at) for each in found or ()))[0]
-        or (),
+        certificates=_certificates(reader, node, found or ()),
         ports=ports or (),
         made=made,
         starters=starting or (),
         starters_problem=unknown,
     )
+
+
+def _certificates(
+    reader: NodeReader, node: NodeFacts, found: Sequence[evidence.CertificateBytes]
+) -> tuple[Certificate, ...]:
+    from fleetrecover.cluster.certificates import read_certificate  # noqa: PLC0415 - imported while the nodes answer
+
+    at = datetime.fromtimestamp(datetime.now(UTC).timestamp() + (node.clock_offset or 0.0), UTC)
+    return reader.tried("certificates", lambda: tuple(read_certificate(each, at) for each in found))[0] or ()
+
+
+def _with_future_certificates(survey: Survey, transport: Transport) -> Survey:
+    """For each host without an instance, read the certificates of the one that a recovery would give it."""
+    wanted = {
+        node.name: files
+        for node in survey.nodes
+        if node.accessible and not node.containers and (future := derived_instance(survey, node)) is not None
+        if (files := certificate_files(survey.fleet, node.host, future))
+    }
+
+    def read(host: Host) -> NodeFacts:
+        node, reader = survey.node(host.name), NodeReader(host, transport)
+        found = reader.read(evidence.certificates(wanted[host.name]))
+        return replace(node, certificates=_certificates(reader, node, found))
+
+    fresh = look_at([survey.node(name).host for name in wanted], read) if wanted else {}
+    known = {name: node for name, node in fresh.items() if isinstance(node, NodeFacts)}
+    return replace(survey, nodes=tuple(known.get(node.name, node) for node in survey.nodes)) if known else survey
+
+
+def _with_donors(survey: Survey, transport: Transport) -> Survey:
+    """Name the hosts that have a copy of each faulty file. RKE keeps every member's certificate on every etcd host."""
+    paths = sorted({fault.path for node in survey.nodes for each in node.certificates for fault in each.faults})
+    if not paths:
+        return survey
+    hosts = [node.host for node in survey.nodes if node.reachable]
+    lacking = look_at(hosts, lambda host: NodeReader(host, transport).read(probes.missing_files(paths)))
+
+    def gives(other: NodeFacts, path: str) -> bool:
+        missing = lacking.get(other.name)
+        # kubeadm has one path for every host's certificate, and the other host's own would name the wrong address.
+        unfit = {*(name for each in other.certificates for name in (each.path, each.key))}
+        unfit |= {fault.path for each in other.certificates for fault in each.faults}
+        return isinstance(missing, tuple) and path not in missing and path not in unfit
+
+    def named(certificate: Certificate) -> Certificate:
+        faults = (
+            replace(fault, donors=tuple(other.name for other in survey.nodes if gives(other, fault.path)))
+            for fault in certificate.faults
+        )
+        return replace(certificate, faults=tuple(faults))
+
+    nodes = (replace(node, certificates=tuple(map(named, node.certificates))) for node in survey.nodes)
+    return replace(survey, nodes=tuple(nodes))
 
 
 def certificate_files(fleet: Fleet, host: Host, container: Container) -> tuple[evidence.CertificateFiles, ...]:

@@ -243,7 +243,7 @@ def stamped(root: str, apart: str) -> tuple[Probe[Any], ...]:
 
 IMAGES = "images"
 VERSION = "cli-version"
-BESIDE = (VERSION, "certificates", "peer-ports")
+BESIDE = (VERSION, "certificates", "peer-ports", "local-addresses")
 """Probes whose result does not depend on whether etcd runs, or is more accurate while it does."""
 STEADY = (*BESIDE, "starters")
 """Probes whose results a second survey reuses if it immediately follows the first."""
@@ -263,6 +263,7 @@ DATA = (
 AROUND = (
     *("endpoint-status", "endpoint-health", "member-list", "alarm-list"),
     *("stamps", "signs", "made", "certificates", "peer-ports", "starters"),
+    *("local-addresses", "other-databases", "container-logs", "service-logs"),
 )
 """Probes about the etcd from before the run and its environment, which `foretell` drops."""
 HEAD = bounds.MIB

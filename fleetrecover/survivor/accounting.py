@@ -97,13 +97,15 @@ def accountable(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterMem
 
 
 def crashes_on_its_data(survey: Survey, node: NodeFacts) -> bool:
-    """Return whether a running etcd is only between two crashes: its files are damaged, and it was started a moment ago.
+    """Return whether a running etcd is only between two crashes: it is known to fail, and was started a moment ago.
 
     One that has run for longer has read its files and survived, so it may be serving clients.
     """
     now = (seconds(survey.taken_at) or 0.0) + (node.clock_offset or 0.0)
     starts = [seconds(container.started_at) for container in node.up]
-    return bool(node.damage) and all(start is not None and now - start < CRASHES_WITHIN for start in starts)
+    return bool(node.damage or node.last_error) and all(
+        start is not None and now - start < CRASHES_WITHIN for start in starts
+    )
 
 
 def running_voters(survey: Survey, known: Sequence[ClusterMember]) -> tuple[str, ...]:

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from fleetrecover.cluster.certificates import files_missing
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.logs import lacks_entry
 from fleetrecover.cluster.members import ClusterMember, quorum, voting
+from fleetrecover.cluster.obstacles import cannot_run
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.etcd.log import Log
@@ -22,7 +22,7 @@ def startable(
     *,
     files: bool = True,
 ) -> tuple[str, ...]:
-    """Return the hosts of voters that have an instance, their own intact data and, with `files`, valid TLS files.
+    """Return the hosts of voters that have an instance, their own intact data and, with `files`, a host that can run etcd.
 
     Hosts in `aside` are excluded: members that have forgotten acknowledged writes could elect one of their own. If the
     rest form a quorum, only those that could hold an election by their own configurations are returned.
@@ -33,7 +33,7 @@ def startable(
             continue
         node = survey.node(member.host)
         found, log = own_container(survey, node), node.log
-        if not node.accessible or found is None or found.forced or (files and files_missing(node)):
+        if not node.accessible or found is None or found.forced or (files and cannot_run(node)):
             continue
         if node.damage or not node.has_member or log is None or log.node_id != member.id:
             continue

@@ -144,7 +144,7 @@ def test_a_run_that_has_moved_anything_is_taken_back_first(part: str) -> None:
     assert "undo" not in advice("repair", in_place=False)
     kept = advice("repair", in_place=False, **{part: True})
     assert "undo" not in kept, "it would be refused: members were exchanged by vote"
-    assert ("mv /k/original /k/given-up" in kept) is (part == "original")
+    assert "to recover from etcd1: `fleetrecover recover --survivor etcd1`" in kept
 
 
 def test_a_run_is_not_taken_back_while_its_survivor_is_silent() -> None:
@@ -306,13 +306,10 @@ def test_a_node_that_is_of_neither_cluster_is_taken_out() -> None:
     assert found.advice.endswith("; remove any node that belongs to neither from the inventory")
 
 
-def test_who_has_no_container_to_go_on_with_is_given_one_first() -> None:
+def test_a_side_without_a_container_is_kept_by_the_same_command() -> None:
     bare, other = node(1, written(1, 9), containers=()), node(2, log(2, [(1, 3), (3, 5)]))
     told = two_histories(survey(bare, other), (History((bare,)), History((other,)))).advice
-    assert told.count("has no etcd container") == 1 and "; etcd1 has no etcd container: " in told
-    beside = node(3, written(3, 9))
-    both = two_histories(survey(bare, other, beside), (History((bare, beside)), History((other,)))).advice
-    assert "has no etcd container" not in both, "another one of its side has one"
+    assert "to recover from etcd1 (ahead): `fleetrecover recover --survivor etcd1`" in told
 
 
 def test_of_a_side_some_may_tell_less() -> None:
@@ -412,14 +409,6 @@ def test_it_is_said_who_serves_and_where_the_better_data_lies() -> None:
     assert told.startswith("the cluster on etcd1, etcd2 is available, but ") and "a run's backup of" in told
 
 
-@pytest.mark.parametrize(("survivor", "behind"), [(None, False), ("etcd3", False), ("etcd1", True)])
-def test_only_a_survivor_that_is_behind_is_to_be_left_out(survivor: str | None, behind: bool) -> None:
-    better = node(3, written(3, 40), containers=DOWN)
-    assert (
-        "leave --survivor out" in ahead_of_cluster_finding(survey(serves(1), better), [better], survivor).advice
-    ) is behind
-
-
 @pytest.mark.parametrize(("made", "told"), [(9, "; no side is ahead"), (7, "; ahead: etcd3")])
 def test_clusters_are_compared_unless_a_restore_has_made_one_of_them(made: int, told: str) -> None:
     note = Restored(5, 6, (1, 2, 3), 0, made, (1, 2, 3))
@@ -456,14 +445,15 @@ def test_a_repair_goes_on_from_nobodys_data_who_would_have_to_come_back() -> Non
 )
 def test_a_run_that_is_over_is_not_undone_and_the_data_is_given_up_where_it_lies(there: NodeFacts, typed: str) -> None:
     told = way_from(node(2, written(2, 20, term=3)), there).partition("; to recover from etcd1")[0]
-    assert typed in told and "undo" not in told
+    assert "`fleetrecover recover --survivor etcd2`" in told and "undo" not in told
+    assert typed in move_away(survey(there), there, "given-up")
 
 
 @pytest.mark.parametrize(("survivor", "undone"), [("etcd1", True), ("etcd2", False)])
-def test_an_empty_side_is_only_stopped_and_a_run_undone_that_goes_on_from_it(survivor: str, undone: bool) -> None:
+def test_an_empty_side_is_given_up_unless_a_run_recovers_from_it(survivor: str, undone: bool) -> None:
     blank = moved(node(1, log(1, [(1, 3)], writes=0)), kept(survivor))
     told = way_from(blank, node(2, written(2, 9)))
-    assert "docker stop -t 30 etcd" in told and "mv " not in told
+    assert ("`fleetrecover recover --survivor etcd2`" in told) is not undone
     assert (f"`fleetrecover undo {RUN}`" in told) is undone
 
 
@@ -472,7 +462,7 @@ def test_one_voters_log_is_enough_for_a_side_to_need_no_restore(writes: int) -> 
     other = node(3, log(3, [(1, 3), (3, 5)], writes=writes))
     seen = survey(node(1, db=database(9)), node(2, written(2, 9)), other)
     told = conflict_advice(seen, [History(seen.nodes[:2]), History((other,))])
-    assert "then `fleetrecover recover`" in told and "restore" not in told
+    assert "`fleetrecover recover --survivor etcd2`" in told and "restore" not in told
 
 
 @pytest.mark.parametrize("older", [kept("etcd2", "repair"), kept("etcd2", finished=True, stale=True)])

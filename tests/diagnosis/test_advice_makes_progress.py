@@ -286,11 +286,11 @@ def test_the_only_readable_log_is_not_advised_to_be_given_up() -> None:
 
 def test_a_removed_container_is_told_with_a_model() -> None:
     alone = combine(no_container(), diagnose(no_container(), RecoverOptions()), wish=RecoverOptions())
-    assert "recreate it" in alone.next and "run-config" not in alone.next
+    assert "`fleetrecover recover` builds one" in alone.next and "rke up" not in alone.next
     [bare] = no_container().nodes
     seen = survey(bare, node(2, None, containers=DOWN))
     [told_of] = [f for f in diagnose(seen, RecoverOptions()).findings if f.code == "no-container"]
-    assert "`fleetrecover run-config etcd1` prints" in told_of.advice, "it has data, and may be the one to start"
+    assert told_of.advice.endswith("`fleetrecover recover` creates one like etcd2's"), "even for the survivor"
     wiped = node(1, None, containers=())
     seen = survey(wiped, node(2, None, containers=DOWN))
     [told_of] = [f for f in diagnose(seen, RecoverOptions()).findings if f.code == "no-container"]

@@ -1,21 +1,19 @@
-"""Against an alarm there is one line, which a shell reads as it was meant, whatever runs etcd."""
+"""`recover` clears the alarm NOSPACE, and the alarm CORRUPT only once the members were compared."""
 
 from __future__ import annotations
 
-import re
-import shlex
 from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.advice import alarm_advice
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.facts import Survey
+from fleetrecover.planning.planner import make_plan
 from fleetrecover.runtime import runtime_of
+from fleetrecover.steps import FreeSpace
 from tests.diagnosis.test_verification import changed, whole
-
-ROOM = ("compact 12", "--command-timeout=10m defrag --cluster", "alarm disarm")
 
 
 def alarmed(kind: str) -> Survey:
@@ -27,19 +25,20 @@ def alarmed(kind: str) -> Survey:
     return seen
 
 
-def test_room_is_made_in_one_line() -> None:
+def test_recover_frees_space_on_one_member_after_another_and_then_disarms_the_alarm() -> None:
     seen = alarmed("NOSPACE")
-    [line] = re.findall(r"`([^`]+)`", alarm_advice(seen, seen.nodes[0], ["NOSPACE", "NOSPACE"]))
-    ssh, address, command = shlex.split(line)
-    assert (ssh, address) == ("ssh", seen.nodes[0].host.address)
-    told = [part.split(" etcdctl ")[1] for part in command.split(" && ")]
-    assert told == list(ROOM)
+    plan = make_plan(seen, diagnose(seen, RecoverOptions()), RecoverOptions(), run="r", started="")
+    [lane] = plan.stage("space").lanes
+    freed = [(step.node, step.last) for step in lane if isinstance(step, FreeSpace)]
+    assert freed == [("n1", False), ("n2", False), ("n3", True)]
+    assert any("history is compacted" in note for note in plan.notes)
 
 
-def test_a_member_that_differs_is_looked_for_before_the_alarm_is_taken_away() -> None:
+def test_the_alarm_corrupt_stays_until_the_members_were_compared() -> None:
     seen = alarmed("CORRUPT")
-    lines = re.findall(r"`([^`]+)`", alarm_advice(seen, seen.nodes[0], ["CORRUPT"]))
-    assert lines[0] == "fleetrecover verify" and lines[-1].endswith('etcdctl alarm disarm"')
+    both = changed(seen, "n1", alarms=("CORRUPT 1", "NOSPACE 1"))
+    assert {diagnose(each, RecoverOptions()).remedy for each in (seen, both)} == {Remedy.NONE}
+    assert "could not be compared" in alarm_advice(seen, seen.nodes[0], ["CORRUPT"])
 
 
 def test_what_every_member_tells_of_is_said_once() -> None:

@@ -65,7 +65,7 @@ def test_an_alarm_is_cured_where_it_is_told() -> None:
     [check] = [
         each for each in judge(survey(*well), None, Expectation(("etcd1",), {})).checks if each.name == "no alarm"
     ]
-    assert not check.ok and "10.0.0.2" in check.cure and "10.0.0.1" not in check.cure
+    assert not check.ok and "`fleetrecover recover` compacts" in check.cure
 
 
 def test_nobody_waits_to_see_a_dead_hosts_disk() -> None:
@@ -74,11 +74,11 @@ def test_nobody_waits_to_see_a_dead_hosts_disk() -> None:
         assert (unread_finding(survey(node(1), unseen), RecoverOptions(dead), "etcd1") is not None) is waits
 
 
-@pytest.mark.parametrize(("survivor", "said"), [("etcd1", True), ("etcd3", False), (None, False)])
-def test_a_survivor_on_the_side_that_is_behind_is_to_be_left_out(survivor: str | None, said: bool) -> None:
+@pytest.mark.parametrize("survivor", ["etcd1", "etcd3", None])
+def test_the_side_that_is_ahead_is_offered_first_whoever_was_named(survivor: str | None) -> None:
     better = node(3, log(3, [(2, 90)]), db=database(80, applied=90), containers=DOWN)
     advice = ahead_of_cluster_finding(survey(serves(1), serves(2), better), [better], survivor).advice
-    assert ("leave --survivor out: etcd1 is behind" in advice) is said
+    assert advice.index("to recover from etcd3 (ahead)") < advice.index("to recover from etcd1, etcd2")
 
 
 @pytest.mark.parametrize("original", [True, False])

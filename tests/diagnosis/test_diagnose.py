@@ -300,7 +300,7 @@ class TestSameMachine:
         assert found.cause is not None
         assert "both hold the data of member 1" in found.why
         assert "ahead: etcd2" in found.why
-        assert 'to recover from etcd1: `ssh 10.0.0.2 "' in found.cause.advice
+        assert "to recover from etcd1: `fleetrecover recover --survivor etcd1`" in found.cause.advice
 
     def test_who_is_of_only_one_of_their_histories_is_decided_on_with_them(self) -> None:
         """Or else the next command would only say that there are two histories still."""
@@ -311,9 +311,9 @@ class TestSameMachine:
         blocked(found, "same-machine")
         assert found.cause is not None
         first, _, second = found.cause.advice.partition("; to recover from ")
-        line = "`for host in 10.0.0.2 10.0.0.3; do ssh $host "
+        line = "`fleetrecover recover --survivor etcd1`"
         assert first.startswith(f"choose one side (the other is backed up): to recover from etcd1 (ahead): {line}")
-        assert second.startswith("etcd2, etcd3: `ssh 10.0.0.1 ")
+        assert second == "etcd2, etcd3: `fleetrecover recover --survivor etcd2`"
 
     def test_of_a_member_that_is_at_home_nowhere_the_copy_that_has_most_stays(self) -> None:
         more, less = log(1, [(2, 20)]), log(1, [(2, 18)])
@@ -382,8 +382,7 @@ class TestAhead:
         assert "etcd1: revision 61, last index 85, committed up to 85, 60 writes in the WAL" in found.why
         assert "ahead: etcd1" in found.why
         assert found.cause is not None
-        line = 'for host in 10.0.0.2 10.0.0.3; do ssh $host "docker stop -t 30 etcd"; done'
-        assert f"`{line}`; then `fleetrecover recover`" in found.cause.advice
+        assert found.cause.advice == "to recover from etcd1: `fleetrecover recover --survivor etcd1`"
         assert "--dead" not in found.cause.advice
 
     def test_obeying_leads_to_a_recovery_from_the_data(self) -> None:
@@ -429,7 +428,7 @@ class TestAhead:
         assert "etcd2, etcd3: revision 1" in found.why
         assert "ahead: etcd1" in found.why
         assert found.cause is not None
-        assert '"docker stop -t 30 etcd"; done`' in found.cause.advice
+        assert found.cause.advice == "to recover from etcd1: `fleetrecover recover --survivor etcd1`"
 
     def test_an_empty_history_is_told_of_also_where_the_logs_have_no_entry_in_common(self) -> None:
         """The data's log was compacted: nothing in it contradicts what was begun anew."""
@@ -492,11 +491,8 @@ class TestAhead:
         found = diagnose(survey(reset, better, node(3, None, containers=DOWN)), RecoverOptions())
         blocked(found, "forgotten")
         assert found.cause is not None
-        assert 'to recover from etcd2 (ahead): `ssh 10.0.0.1 "docker stop -t 30 etcd && mv ' in found.cause.advice
-        assert (
-            'to recover from etcd1: `ssh 10.0.0.2 "mv /var/lib/etcd/member /var/lib/etcd/member.given-up"`'
-            in found.cause.advice
-        )
+        assert "to recover from etcd2 (ahead): `fleetrecover recover --survivor etcd2`" in found.cause.advice
+        assert "to recover from etcd1: `fleetrecover recover --survivor etcd1`" in found.cause.advice
 
     def test_what_a_run_has_set_aside_was_given_up_with_open_eyes(self) -> None:
         pin = RunManifest("r1", "prod", "etcd2", "2026-01-01T00:00:00Z", "reset")
@@ -516,7 +512,7 @@ class TestTwoClusters:
         assert "etcd2, etcd3 (available) of cluster 9: revision 1, last index 9" in found.why
         assert "ahead: etcd1" in found.why
         assert found.cause is not None
-        assert '`for host in 10.0.0.2 10.0.0.3; do ssh $host "docker stop -t 30 etcd"; done`' in found.cause.advice
+        assert "`fleetrecover recover --survivor etcd1`" in found.cause.advice
         assert "--dead" not in found.cause.advice
 
     def test_an_empty_one_that_was_stopped_does_not_hold_it_up(self) -> None:
@@ -534,7 +530,7 @@ class TestTwoClusters:
         blocked(found, "two-clusters")
         assert "empty" not in found.why
         assert found.cause is not None
-        assert found.cause.advice.count("mv /var/lib/etcd/member") == 2
+        assert found.cause.advice.count("recover --survivor") == 2
 
 
 # --- who is away, and why ---

@@ -63,7 +63,7 @@ def test_of_two_that_claim_to_be_one_member_an_empty_one_is_moved_away_too() -> 
     found = diagnose(survey(empty, off(2), full), RecoverOptions(frozenset({"etcd2"})))
     assert found.cause is not None
     assert found.cause.code == "same-machine"
-    assert found.cause.advice.startswith('to recover from etcd3: `ssh 10.0.0.1 "docker stop -t 30 etcd && mv ')
+    assert found.cause.advice.startswith("to recover from etcd3: `fleetrecover recover --survivor etcd3 ")
     assert "to recover from etcd1" not in found.cause.advice
 
 

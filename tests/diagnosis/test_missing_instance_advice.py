@@ -21,17 +21,17 @@ def test_the_model_is_another_host_with_an_etcd_and_rather_one_with_data() -> No
 
 
 @pytest.mark.parametrize(
-    ("mine", "models", "piped"),
-    [("docker", "docker", True), ("podman", "docker", False), ("static-pod", "static-pod", False)],
+    ("mine", "models", "built"),
+    [("docker", "docker", True), ("podman", "docker", True), ("static-pod", "static-pod", False)],
 )
-def test_only_what_fits_the_host_and_starts_nothing_is_piped_to_its_shell(mine: str, models: str, piped: bool) -> None:
-    bare, model = node(1, containers=()), node(2, containers=(make_container(2, 3),))
+def test_recover_creates_a_container_for_the_survivor_but_no_manifest(mine: str, models: str, built: bool) -> None:
+    bare, model = node(1, log(1, [(1, 9)]), containers=()), node(2, containers=(make_container(2, 3),))
     bare, model = (
         replace(bare, host=replace(bare.host, runtime=mine)),
         replace(model, host=replace(model.host, runtime=models)),
     )
-    told = ' | ssh 10.0.0.1 "sh"` creates one like etcd2' if piped else "` prints the command"
-    assert f"`fleetrecover run-config etcd1{told}" in no_container(survey(bare, model), bare)
+    told = "`fleetrecover recover` creates one like etcd2" if built else "`fleetrecover run-config etcd1` prints"
+    assert told in no_container(survey(bare, model), bare)
 
 
 @pytest.mark.parametrize("runtime", ["podman", "systemd", "static-pod"])

@@ -46,7 +46,7 @@ def test_who_is_named_as_survivor_and_has_no_log_is_refused_where_a_repair_begin
     """Where nothing is to be repaired, nobody is to survive, either."""
     repair = judged(serves(1, 1, 2), serves(2, 1, 2), node(3), survivor="etcd3")
     assert (repair.remedy, repair.cause and repair.cause.code) == (Remedy.BLOCKED, "no-survivor")
-    first = serves(1, 1, 2, alarms=("NOSPACE 1",))
+    first = serves(1, 1, 2, alarms=("CORRUPT 1",))
     found = judged(first, replace(serves(2, 1, 2), log=None), survivor="etcd2")
     assert (found.verdict, found.remedy) == (Verdict.DEGRADED, Remedy.NONE)
 

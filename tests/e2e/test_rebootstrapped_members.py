@@ -2,28 +2,16 @@
 
 from __future__ import annotations
 
-import re
-import subprocess
 import time
 
 import pytest
 
 from fleetrecover.lab import Lab
+from tests.e2e.advice import run_first
 from tests.e2e.conftest import Fleet
 from tests.e2e.tool import Tool, tree_hash
 
 pytestmark = pytest.mark.lab
-
-
-def obey(hint: str) -> None:
-    """Type what the hint says to recover from etcd1, as it stands."""
-    wanted = hint
-    if not hint.startswith("stop the empty side"):
-        wanted = re.split(r"; to recover from|; then ", hint.partition("to recover from etcd1")[2])[0]
-    lines = re.findall(r"`((?:for host in [^;]+; do )?ssh [^`]+)`", wanted)
-    assert lines, hint
-    for line in lines:
-        subprocess.run(["sh", "-c", line], check=True, capture_output=True, stdin=subprocess.DEVNULL)
 
 
 def begun_anew(lab: Lab, tool: Tool, *, starts: bool) -> dict[str, str]:
@@ -54,8 +42,9 @@ def refused_and_obeyed(lab: Lab, tool: Tool, keys: dict[str, str]) -> None:
     refused = tool.run("recover", "--yes", lab.name, "--json")
     assert refused.code == 12, refused.err
     assert tree_hash(lab, "etcd1", "/var/lib/etcd") == kept
-    obey(refused.document["hint"])
-    done = tool.recover(lab.name).document
+    ran = run_first(tool, refused.document["hint"], "--yes", lab.name, "--json")
+    assert ran.code == 0, ran.err
+    done = ran.document
     assert (done["outcome"], done["survivor"]["name"]) == ("recovered", "etcd1")
     assert done["revision_after"] >= done["revision_before"]
     deadline = time.monotonic() + 30

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import re
-import subprocess
-
 import pytest
 
 from fleetrecover.lab import Lab
@@ -23,7 +20,7 @@ NEWEST = (*(pytest.param(each, marks=pytest.mark.slow) for each in ("3.3.25", "3
 
 
 @pytest.mark.slow
-def test_a_survivor_without_a_container_gets_one_by_the_line_that_is_said(fleet: Fleet) -> None:
+def test_a_survivor_without_a_container_gets_one_like_another_hosts(fleet: Fleet) -> None:
     """Made after another's, and not started: beside two disks that were emptied it could elect one of them."""
     lab, tool = fleet(3)
     restart_policy(lab, "no")
@@ -32,16 +29,12 @@ def test_a_survivor_without_a_container_gets_one_by_the_line_that_is_said(fleet:
     for name in others:
         lab.wipe(name)
     lab.shell(leader, "docker rm --force etcd")
-    refused = tool.run("recover", "--yes", lab.name)
-    assert refused.code == 20
-    [(ours, theirs)] = re.findall(r"`fleetrecover (run-config \S+) \| (ssh [^`]+)`", re.sub(r"\s+", " ", refused.err))
-    printed = tool.run(*ours.split())
-    assert f"derived from {others[0]}'s" in printed.err
-    subprocess.run(["sh", "-c", theirs], input=printed.out, text=True, check=True, capture_output=True)
-    assert lab.shell(leader, "docker inspect --format '{{.State.Status}}' etcd").strip() == "created"
     assert tool.recover(lab.name).document["survivor"]["name"] == leader
     assert_whole(lab, tool, acknowledged)
-    assert original_containers(lab) == before
+    after = original_containers(lab)
+    after[leader]["restart"] = "no"  # a new container gets `always`
+    differing = after[leader].pop("command") ^ before[leader].pop("command")
+    assert all(flag.startswith("--initial-cluster") for flag in differing) and after == before
 
 
 @pytest.mark.slow

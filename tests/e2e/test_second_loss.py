@@ -8,6 +8,8 @@ import subprocess
 import pytest
 
 from benchmarks.faulty import Point
+from fleetrecover.runtime import manual
+from tests.e2e.advice import types
 from tests.e2e.conftest import Fleet
 from tests.e2e.faults import killed
 from tests.e2e.snapshots import content
@@ -15,6 +17,7 @@ from tests.e2e.snapshots import content
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 
+@types(manual.install_staged)
 def test_the_survivor_burns_when_the_others_have_its_data_beside_their_own(fleet: Fleet) -> None:
     """Two disks are lost, and the third while its data is being given to them: nothing is lost all the same."""
     lab, tool = fleet(3)

@@ -171,6 +171,8 @@ def _evidence() -> Iterator[Made]:
         yield f"kept_files{odd}", evidence.kept_files("/d/member", wal)
         yield f"made{odd}", evidence.made("/d/member", wal)
         yield f"signs{odd}", evidence.signs("/d/member", wal)
+    yield "local_addresses", evidence.local_addresses()
+    yield "other_databases", evidence.other_databases("/d", ["/m", SHELL_ODD])
     yield "ports", evidence.ports([("n1", "10.0.0.1", 2380), ("n2", "::1", 2380)])
 
 
@@ -293,6 +295,8 @@ def _snapshots() -> Iterator[Made]:
 
 
 def _space() -> Iterator[Made]:
+    yield "compact", space.compact(CTL, 7)
+    yield "defragment", space.defragment(CTL)
     yield "free_kib", space.free_kib("/d")
     yield "unless_free", space.unless_free("/d", "5000", "exit 69")
 

@@ -16,6 +16,7 @@ from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.verification import CheckResult, Verification
 from fleetrecover.facts import Problem, Survey
+from fleetrecover.language import _
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.records.journal import PastRun
@@ -317,7 +318,7 @@ def found(node: str | None, message: str, advice: str = "") -> Finding:
 
 
 def test_what_is_said_of_several_nodes_is_said_once_where_no_other_word_changes() -> None:
-    same = [found(f"n{n}", f"n{n}: no answer", f"log in to n{n}") for n in (1, 2, 10)]
+    same = [found(n, _("{node}: no answer", node=n), _("log in to {node}", node=n)) for n in ("n1", "n2", "n10")]
     assert [(f.message, f.advice) for f in judging.merged(same)] == [
         ("n1, n2, n10: no answer", "log in to n1, n2, n10")
     ]

@@ -215,7 +215,7 @@ def test_leftovers_and_missing_restart_policies_are_named() -> None:
 def test_an_alarm_says_what_to_do() -> None:
     found = judged(alarms=("NOSPACE 3",))
     assert found.verdict is Verdict.DEGRADED
-    assert "alarm disarm" in found.findings[0].advice
+    assert found.remedy is Remedy.REPAIR and "`fleetrecover recover` compacts" in found.findings[0].advice
 
 
 # --- the probes ---

@@ -15,7 +15,9 @@ from fleetrecover.cli.params import (
     BaseFile,
     Dead,
     From,
+    Image,
     KeepRevision,
+    Like,
     Method,
     Survivor,
     WorkDir,
@@ -153,6 +155,8 @@ def plan(
     keep_revision: KeepRevision = False,
     base: BaseFile = None,
     accept_damage: AcceptDamage = False,
+    like: Like = None,
+    image: Image = "",
 ) -> None:
     """Show every step of the recovery with its exact commands (read only)."""
     from fleetrecover.flows.losses import losses_of_choice
@@ -167,6 +171,8 @@ def plan(
         keep_revision=keep_revision,
         base=base,
         accept_damage=accept_damage,
+        like=like,
+        image=image,
     )
     if origin is not None:
         from fleetrecover.cli.offline import plan_file
@@ -242,6 +248,8 @@ def recover(
     keep_revision: KeepRevision = False,
     base: BaseFile = None,
     accept_damage: AcceptDamage = False,
+    like: Like = None,
+    image: Image = "",
 ) -> None:
     """Recover the cluster. Run it again to resume."""
     if dry_run:
@@ -258,6 +266,8 @@ def recover(
             keep_revision=keep_revision,
             base=base,
             accept_damage=accept_damage,
+            like=like,
+            image=image,
         )
         return
     agreed = _saved_plan(plan_file) if plan_file else None
@@ -274,6 +284,8 @@ def recover(
         keep_revision=keep_revision,
         base=base,
         accept_damage=accept_damage,
+        like=like,
+        image=image,
     )
     _recover(wish, agreed, yes)
 

@@ -5,32 +5,36 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fleetrecover.cluster.certificates import files_missing
+from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.members import addresses_of, quorum
-from fleetrecover.commands.shell import quote
-from fleetrecover.diagnosis.advice import permission_advice_for
+from fleetrecover.diagnosis.advice import is_rke, permission_advice_for, rke_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import OnHost, suggest
 from fleetrecover.facts import Certificate, FileFault, NodeFacts, Survey
 from fleetrecover.language import N_, _
+from fleetrecover.runtime import manual
 from fleetrecover.util.timestamps import iso, seconds
 
 BAD_FILE = FindingType(
     "certificate-file",
     Severity.ERROR,
     "{node}: {path} {problem}",
-    N_(
-        "restore the matching file from a backup, or reissue the certificate and key (RKE: `rke cert rotate`, "
-        "Rancher: Rotate Certificates), then run the same command again"
-    ),
+    N_("restore the matching file from a backup, or reissue the certificate and key, then run the same command again"),
     check="certificates",
 )
+
+NO_CERTIFICATES = BAD_FILE.variant(N_("{node} lacks the certificates that etcd needs: {paths}"), waits=True)
 
 KEY_MISMATCH = FindingType("certificate-key", Severity.ERROR, BAD_FILE.message, BAD_FILE.advice, check="certificates")
 
 
 def file_findings(survey: Survey, node: NodeFacts) -> tuple[Finding, ...]:
     """Return an error for each file without which etcd would not start, and say where to get a good one."""
-    return tuple(_file_finding(survey, node, fault) for fault in files_missing(node))
+    found = tuple(_file_finding(survey, node, fault) for fault in files_missing(node))
+    if not found or node.containers:
+        return found
+    paths = ", ".join(fault.path for fault in files_missing(node))
+    return (NO_CERTIFICATES.on(node.name, paths=paths, advice=found[0].advice),)
 
 
 def start_blocked_by_files(survey: Survey, hosts: tuple[str, ...]) -> Finding | None:
@@ -44,26 +48,35 @@ def _file_finding(survey: Survey, node: NodeFacts, fault: FileFault) -> Finding:
     # node, so a copy from another node would not help.
     if not any(fault in each.faults for each in node.certificates):
         return KEY_MISMATCH.on(node.name, path=fault.path, problem=fault.what)
-    donor = next((other for other in survey.nodes if _has(other, fault.path)), None)
-    advice = None
+    faults = files_missing(node)
+    donor = next((name for name in fault.donors if all(name in each.donors for each in faults)), None)
+    advice: str | None = None
     if donor is not None:
-        read, write = (f"{program} {quote(fault.path)}" for program in ("cat", "tee"))
+        read, write = manual.copy_files([each.path for each in faults])
         advice = suggest(
-            "copy it from {host}: `{read} | {write} >/dev/null`, then `{recover}`",
-            host=donor.name,
-            read=OnHost(survey.fleet, donor.host, read),
+            "copy the files from {host}: `{read} | {write}`, then `{recover}`",
+            host=donor,
+            read=OnHost(survey.fleet, survey.node(donor).host, read),
             write=OnHost(survey.fleet, node.host, write),
         )
+    elif is_rke(survey) and own_container(survey, node) is None:
+        advice = _("only RKE can issue its certificate, and only once the cluster is available without it")
+        if len(survey.healthy) >= quorum(len(survey.nodes)):
+            advice = _(
+                "if {node} is new, put it in cluster.yml in place of the old host and run `{up}`, which issues its "
+                "certificate and adds the member",
+                node=node.name,
+                up=manual.rke_up(),
+            )
+        elif survey.healthy:
+            advice = rke_advice([each.name for each in survey.nodes if not each.healthy])
     return BAD_FILE.on(node.name, path=fault.path, problem=fault.what, advice=advice)
 
 
-def _has(node: NodeFacts, path: str) -> bool:
-    """Return whether the node's etcd uses a file of that path, and the file is intact."""
-    named = {name for each in node.certificates for name in (each.path, each.key, each.ca)}
-    return node.reachable and path in named and path not in {fault.path for fault in files_missing(node)}
-
-
-RENEW = _("renew it (RKE: `rke cert rotate`, Rancher: Rotate Certificates), then run the same command again")
+RENEW = _(
+    "renew it (RKE: `{rotate}`, Rancher: Rotate Certificates), then run the same command again",
+    rotate=manual.rke_rotate_certificates(),
+)
 
 CERTIFICATE_EXPIRED = FindingType(
     "certificate-expired", Severity.ERROR, N_("{node}: certificate {path} expired {time}"), RENEW, check="certificates"
@@ -78,7 +91,7 @@ CA_EXPIRED = FindingType(
     "certificate-ca-expired",
     Severity.ERROR,
     N_("{certificate} was issued by a CA that expired {time}, so TLS connections with it fail for members and clients"),
-    N_("renew the CA and its certificates (RKE: `rke cert rotate --rotate-ca`), then run the same command again"),
+    N_("renew the CA and its certificates, then run the same command again"),
 )
 
 

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Sequence
+from dataclasses import replace
 from itertools import combinations
 
 from fleetrecover.cluster.histories import History, best_history, by_cluster, serving_nodes
+from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.lineage import restore_records
 from fleetrecover.cluster.members import addresses_of, host_of_url, own_id
 from fleetrecover.cluster.replica import (
@@ -16,16 +18,17 @@ from fleetrecover.cluster.replica import (
 )
 from fleetrecover.cluster.run_data import read_from_backup
 from fleetrecover.cluster.runs import last_recovery
+from fleetrecover.cluster.wiped import was_chosen
 from fleetrecover.diagnosis.advice import on_hosts, set_aside
 from fleetrecover.diagnosis.data_advice import (
+    GIVEN_UP,
     conflict_advice,
     continue_from_advice,
-    from_database,
     keep_or_switch_advice,
     move_away,
 )
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
-from fleetrecover.diagnosis.suggestions import suggest
+from fleetrecover.diagnosis.suggestions import Rerun, suggest
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import N_, NN_, _, formatted, joined
@@ -54,13 +57,45 @@ CLUSTER_EMPTY = FindingType(
 )
 
 
+FULLER_DATA = FindingType(
+    "fuller-data",
+    Severity.ERROR,
+    N_("the cluster has started empty and is at revision {revision:,}, but {node}:{path} has revision {before:,}"),
+    N_("`{restore}` brings that data back. If the cluster is meant to be new, move that file elsewhere"),
+    waits=True,
+)
+
+FULLER_VOLUME = FULLER_DATA.variant(
+    FULLER_DATA.message,
+    N_(
+        "etcd runs on {inside}, which is in no volume. Save its writes with `fleetrecover snapshot save`, and only then "
+        "point --data-dir at the volume that has that file"
+    ),
+)
+
+
+def _fuller_finding(survey: Survey, live: Sequence[NodeFacts], revision: int) -> Finding | None:
+    found = [(node, data) for node in live for data in node.other_data if f".{GIVEN_UP}/" not in data.part]
+    node, data = max(found, key=lambda pair: pair[1].revision or 0, default=(None, None))
+    if node is None or data is None or (data.revision or 0) <= revision or was_chosen(survey):
+        return None
+    own = own_container(survey, node)
+    inside = own.inside if own is not None else ""
+    restore = Rerun(("snapshot", "restore", "--replace-living", f"{node.name}:{data.part}"))
+    return (FULLER_VOLUME if inside else FULLER_DATA).on(
+        node.name, revision=revision, path=data.part, before=data.revision, restore=restore, inside=inside
+    )
+
+
 def wiped_cluster_finding(survey: Survey, live: Sequence[NodeFacts]) -> Finding | None:
-    """Return a finding if the available cluster is empty, or at a lower revision than the last run left it.
+    """Return a finding if the available cluster is empty, or behind a database beside it or the last run.
 
     The revision only falls when data is lost or an older snapshot is restored.
     """
     revision = max(Replica.of(node).revision or 0 for node in live)
     last, names = last_recovery(survey), ", ".join(node.name for node in live)
+    if (fuller := _fuller_finding(survey, live, revision)) is not None:
+        return fuller
     restore = _("`fleetrecover snapshot list` shows what can be restored")
     if last is not None and last.proof is not None and revision < last.proof.served:
         return REVISION_FELL.on(
@@ -114,12 +149,16 @@ def _compared(survey: Survey, one: NodeFacts, other: NodeFacts) -> Finding | Non
         sides = _sides(survey, one, other)
         # Even an empty side has to be moved away, because both claim to be the same member.
         able = [side for side in sides if not side.empty] or sides
-        return SAME_MEMBER.on(
-            other.name, problem=describe_histories(sides, message), advice=continue_from_advice(survey, sides, able)
-        )
+        advice = continue_from_advice(survey, sides, able)
+        return between(SAME_MEMBER.on(other.name, problem=describe_histories(sides, message), advice=advice), sides)
     check = suggest(SAME_MACHINE.advice, names=names)
     advice = suggest("{check}; if they are two machines, {move}", check=check, move=_copy_away(survey, one, other))
     return SAME_MEMBER.on(other.name, problem=message, advice=advice)
+
+
+def between(conflict: Finding, sides: Sequence[History]) -> Finding:
+    """Return the finding with the sides between which `--survivor` decides."""
+    return replace(conflict, sides=tuple(tuple(node.name for node in side.nodes) for side in sides))
 
 
 def _sides(survey: Survey, one: NodeFacts, other: NodeFacts) -> tuple[History, ...]:
@@ -152,7 +191,7 @@ def _copy_away(survey: Survey, one: NodeFacts, other: NodeFacts) -> str:
     ahead = _ahead(one, other)
     if ahead is not None:
         sides = by_cluster(survey, ((one.name,), (other.name,)))
-        return continue_from_advice(survey, sides, sides)
+        return continue_from_advice(survey, sides, sides, by_hand=True)
     return _(
         "decide which host is the real member. On the other, stop etcd and move the copy away: `{backup}`",
         backup=set_aside(other.data, "copy"),
@@ -234,7 +273,7 @@ CLUSTER_BEHIND_DISK = FindingType(
 def ahead_of_cluster_finding(survey: Survey, better: Sequence[NodeFacts], survivor: str | None = None) -> Finding:
     """Return the finding for stopped nodes that have committed data which the available cluster lacks.
 
-    `survivor` is the value of `--survivor`. If it is on the side that is behind, the advice says to drop it.
+    `survivor` is the value of `--survivor`. If it is on an empty side, which is never kept, the advice says so.
     """
     live = History(serving_nodes(survey))
     other = History(tuple(better))
@@ -243,18 +282,12 @@ def ahead_of_cluster_finding(survey: Survey, better: Sequence[NodeFacts], surviv
         if any(map(read_from_backup, better))
         else _("{names}'s data", names=other.names)
     )
-    advice, best = conflict_advice(survey, (live, other)), best_history((live, other))
-    # A side without a WAL is restored, which takes no --survivor. The option may still be needed for the other side.
-    able = best.nodes if best is not None and from_database(survey, best) is None else ()
-    if able and survivor not in {None, *(node.name for node in able)}:
-        advice += _("; leave --survivor out: {survivor} is behind", survivor=survivor)
-    return CLUSTER_BEHIND_DISK.on(
-        better[0].name,
-        names=live.names,
-        disk=where,
-        sides=_describe_sides((live, other)),
-        advice=advice,
-    )
+    advice = conflict_advice(survey, (live, other))
+    if live.empty and any(node.name == survivor for node in live.nodes):
+        advice = _("{survivor} is empty; {advice}", survivor=survivor, advice=advice)
+    sides = _describe_sides((live, other))
+    found = CLUSTER_BEHIND_DISK.on(better[0].name, names=live.names, disk=where, sides=sides, advice=advice)
+    return between(found, (live, other))
 
 
 DIVERGED = FindingType("contradiction", Severity.ERROR, "{problem}")
@@ -262,7 +295,8 @@ DIVERGED = FindingType("contradiction", Severity.ERROR, "{problem}")
 
 def two_histories(survey: Survey, sides: Sequence[History], reason: str = "") -> Finding:
     """Return the finding for diverged histories, between which only the operator may choose."""
-    return DIVERGED.on(None, problem=describe_histories(sides, reason), advice=conflict_advice(survey, sides))
+    found = DIVERGED.on(None, problem=describe_histories(sides, reason), advice=conflict_advice(survey, sides))
+    return between(found, sides)
 
 
 def describe_histories(sides: Sequence[History], reason: str = "") -> str:
@@ -287,16 +321,16 @@ def two_clusters(survey: Survey, sides: Sequence[History]) -> Finding:
     After a restore neither side counts as ahead: the restored cluster does not continue the old one, and its revision
     may have been bumped.
     """
-    restored = any(side.cluster == each.cluster for each in restore_records(survey) for side in sides)
+    restored = {each.cluster for each in restore_records(survey)}
+    level = any(side.cluster in restored for side in sides) and not any(side.empty for side in sides)
     serving = [side for side in sides if side.serves]
     if len(serving) == 1 and not any(side.empty for side in sides):
         advice = keep_or_switch_advice(survey, serving[0], sides)
     else:
-        advice = conflict_advice(survey, sides)
+        advice = conflict_advice(survey, sorted(sides, key=lambda side: side.cluster not in restored), level=level)
     advice += _("; remove any node that belongs to neither from the inventory")
-    return SEVERAL_CLUSTERS.on(
-        None, count=len(sides), sides=_describe_sides(sides, cluster=True, level=restored), advice=advice
-    )
+    described = _describe_sides(sides, cluster=True, level=level)
+    return between(SEVERAL_CLUSTERS.on(None, count=len(sides), sides=described, advice=advice), sides)
 
 
 def _describe_sides(sides: Sequence[History], *, cluster: bool = False, level: bool = False) -> str:

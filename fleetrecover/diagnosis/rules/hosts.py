@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from fleetrecover.cluster.alarms import DEFAULT_QUOTA, NOSPACE
 from fleetrecover.cluster.instances import own_container
+from fleetrecover.cluster.obstacles import SPACE_MARGIN, is_full, is_read_only
+from fleetrecover.diagnosis.advice import alarm_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
-from fleetrecover.diagnosis.rules.certificates import certificate_findings
+from fleetrecover.diagnosis.rules.certificates import certificate_findings, file_findings
 from fleetrecover.diagnosis.rules.instances import crash_findings, restart_policy_findings, stray_container_findings
 from fleetrecover.diagnosis.rules.runs import backup_findings
 from fleetrecover.facts import NodeFacts, Survey
@@ -14,8 +17,6 @@ from fleetrecover.language import N_, _
 
 CLOCK_WARNING = 1.0
 CLOCK_ERROR = 30.0
-SPACE_MARGIN = 64 * 1024 * 1024
-DEFAULT_QUOTA = 2 * 1024**3
 QUOTA_WARNING = 0.9
 
 
@@ -65,7 +66,8 @@ def _alarms(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report the alarms in the database of a member that could not be queried."""
     if node.alarms is None and node.db is not None:
         for alarm in node.db.alarms:
-            yield STORED_ALARM.on(node.name, kind=alarm.kind, member=f"{alarm.member_id:x}")
+            advice = alarm_advice(survey, node, [NOSPACE]) if alarm.kind == NOSPACE else None
+            yield STORED_ALARM.on(node.name, kind=alarm.kind, member=f"{alarm.member_id:x}", advice=advice)
 
 
 DISK_FULL = FindingType(
@@ -105,6 +107,36 @@ def _space(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
         yield WAL_DISK_FULL.on(node.name, free=data.wal_free / 1e6, path=data.wal, missing=missing)
     elif data.has_member and data.free < need:
         yield NO_SPACE_FOR_COPY.on(node.name, free=data.free / 1e6, needed=need / 1e6, path=data.real, missing=missing)
+
+
+READ_ONLY = FindingType(
+    "read-only",
+    Severity.ERROR,
+    N_("{node}: the filesystem of {path} is read-only, so etcd cannot run"),
+    N_("find out why (`dmesg`), remount it read-write, then run `{recover}`"),
+    check="space",
+)
+
+ADDRESS_GONE = FindingType(
+    "address-gone",
+    Severity.ERROR,
+    N_("{node}: etcd is set to listen on {addresses}, which the host no longer has"),
+    N_("give the host its address back, or put the new one in etcd's URLs and certificates; then run `{recover}`"),
+    check="ports",
+)
+
+
+def _unusable(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+    if node.data is not None and is_read_only(node):
+        yield READ_ONLY.on(node.name, path=node.data.real)
+    if node.lost_addresses:
+        yield ADDRESS_GONE.on(node.name, addresses=", ".join(node.lost_addresses))
+
+
+def obstacle(survey: Survey, node: NodeFacts) -> Finding | None:
+    """Return the first finding that keeps etcd from running on a host, whatever its data."""
+    full = _space(survey, node) if is_full(node) else ()
+    return next(iter([*_unusable(survey, node), *full, *file_findings(survey, node)]), None)
 
 
 NEAR_QUOTA = FindingType(
@@ -157,6 +189,7 @@ NODE_RULES = (
     _clock,
     certificate_findings,
     _alarms,
+    _unusable,
     _space,
     _quota,
     _ports,

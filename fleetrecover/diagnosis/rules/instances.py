@@ -30,7 +30,7 @@ from fleetrecover.diagnosis.rules.supervisors import manager_findings
 from fleetrecover.diagnosis.suggestions import OnHost, suggest
 from fleetrecover.facts import FORBIDDEN, IN_CONTAINER, Container, NodeFacts, Problem, SupervisorKind, Survey
 from fleetrecover.language import N_, _, formatted, joined
-from fleetrecover.runtime import KINDS, kind_of, named_by_unit, runtime_of
+from fleetrecover.runtime import KINDS, kind_of, manual, named_by_unit, runtime_of
 
 CONNECTION_ERRORS = (
     *(
@@ -90,7 +90,7 @@ def _reachable_findings(survey: Survey, node: NodeFacts) -> list[Finding]:
         cli = runtime_of(survey.fleet, node.host).cli
         found.append(RUNTIME_DOWN.on(node.name, cli=cli, problem=problem, advice=engine_advice(survey, node)))
     elif own_container(survey, node) is None:
-        advice = no_container(survey, node, needed=node.log is not None or not any(each.log for each in survey.nodes))
+        advice = no_container(survey, node, needed=node.log is not None)
         found.append(NO_INSTANCE.on(node.name, noun=noun_for(survey, node), advice=advice))
     if node.log_problem is not None and node.log_problem.kind == "corrupt" and not node.damage:
         found.append(WAL_CORRUPT.on(node.name, problem=node.log_problem.message))
@@ -120,7 +120,7 @@ def _force_finding(survey: Survey, node: NodeFacts, container: Container) -> Fin
     hand, name, advice = runtime_of(survey.fleet, node.host).hand, container.name, None
     # We never remove a foreign container beside a healthy member: only the operator knows what it is for.
     if node.healthy and name != own_name(survey, node) and container is not renamed(survey, node):
-        remove = OnHost(survey.fleet, node.host, f"{hand.no_autostart(name)} && {hand.remove(name)}")
+        remove = OnHost(survey.fleet, node.host, manual.remove(hand, name, armed=True))
         advice = suggest("check that nothing needs it, then `{remove}`", remove=remove)
     severity = Severity.ERROR if container.restart_policy not in ("no", "") else Severity.WARNING
     return FORCE_FLAG.on(node.name, severity=severity, instance=called(survey, node, container), advice=advice)
@@ -144,7 +144,8 @@ def _container_finding(survey: Survey, node: NodeFacts, container: Container) ->
     if container is not own_container(survey, node):
         return _second_finding(survey, node, container, name)
     if node.healthy and container is not renamed(survey, node):
-        rename = OnHost(survey.fleet, node.host, runtime_of(survey.fleet, node.host).hand.rename(container.name, name))
+        hand = runtime_of(survey.fleet, node.host).hand
+        rename = OnHost(survey.fleet, node.host, manual.rename(hand, (container.name, name)))
         advice = suggest("`{command}` (this does not interrupt etcd)", command=rename)
     return RENAMED_INSTANCE.on(
         node.name, noun=noun_for(survey, node), container=container.name, name=name, advice=advice
@@ -179,11 +180,11 @@ def _second_finding(survey: Survey, node: NodeFacts, container: Container, name:
     shared = standing is not None and standing.data_path == container.data_path and container.running
     # If the second container is the healthy member, stopping it could cost the quorum: swap the names instead.
     if standing is not None and shared and node.healthy and standing.state != "running":
-        kind, fix = SECOND_INSTANCE_SERVES, f"{hand.rename(name, f'{name}-unused')} && {hand.rename(other, name)}"
+        kind, fix = SECOND_INSTANCE_SERVES, manual.rename(hand, (name, f"{name}-unused"), (other, name))
     elif shared:
-        kind, fix = SECOND_INSTANCE_RUNS, f"{hand.no_autostart(other)} && {hand.stop(other)}"
+        kind, fix = SECOND_INSTANCE_RUNS, manual.stop(hand, other, for_good=True)
     else:
-        kind, fix = SECOND_INSTANCE, hand.no_autostart(other)
+        kind, fix = SECOND_INSTANCE, manual.set_autostart(hand, other, on=False)
     return kind.on(
         node.name,
         instance=called(survey, node, container),
@@ -317,8 +318,8 @@ DATA_IN_CONTAINER = FindingType(
     Severity.ERROR,
     N_("{node}: the data of {instance} ({where}) is in no mount, so removing the container deletes it"),
     N_(
-        "do not remove that container. `{copy}` copies the data to DIR on the node (stop etcd first: `{stop}`), and "
-        "`fleetrecover inspect DIR` shows its contents. Then run etcd with DIR as a volume"
+        "do not stop or remove it before `fleetrecover snapshot save` has saved that data. Then give etcd a "
+        "--data-dir on a volume"
     ),
     check="engine",
 )
@@ -329,14 +330,17 @@ def in_container(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     container = own_container(survey, node)
     if container is None or not container.inside:
         return
-    hand = runtime_of(survey.fleet, node.host).hand
+    advice = None  # the kubelet deletes a pod's files when it stops, so a running etcd is never stopped first
+    if node.status is None:
+        copy = manual.copy_out(runtime_of(survey.fleet, node.host).hand, container.name, container.inside, "DIR")
+        advice = suggest(
+            "do not stop or remove it before `{copy}` has copied the data to DIR on the node. Then run etcd with DIR "
+            "as a volume",
+            copy=OnHost(survey.fleet, node.host, copy),
+        )
+    instance = called(survey, node, container)
     yield DATA_IN_CONTAINER.on(
-        node.name,
-        severity=_severity(node),
-        instance=called(survey, node, container),
-        where=container.inside,
-        copy=OnHost(survey.fleet, node.host, hand.copy_out(container.name, container.inside, "DIR")),
-        stop=OnHost(survey.fleet, node.host, hand.stop(container.name)),
+        node.name, severity=_severity(node), instance=instance, where=container.inside, advice=advice
     )
 
 
@@ -422,7 +426,9 @@ def auto_remove(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report each etcd container that a stop would destroy and that no unit recreates."""
     for container in node.containers:
         if container.role is None and container.vanishes and not recreated_by_unit(node, container):
-            stop = OnHost(survey.fleet, node.host, runtime_of(survey.fleet, node.host).hand.stop(container.name))
+            stop = OnHost(
+                survey.fleet, node.host, manual.stop(runtime_of(survey.fleet, node.host).hand, container.name)
+            )
             # Only a reset would stop a healthy member, and there is no reset while a member is healthy.
             yield REMOVED_ON_STOP.on(node.name, severity=_severity(node), name=container.name, stop=stop)
 
@@ -448,10 +454,10 @@ LEFTOVER_TRIAL = FindingType(
 
 def stray_container_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report harmless leftovers: stopped etcd containers, helper containers and the directories of trials."""
-    name = own_name(survey, node)
+    name, hand = own_name(survey, node), runtime_of(survey.fleet, node.host).hand
 
     def remove(leftover: str) -> str:
-        return f"`{OnHost(survey.fleet, node.host, runtime_of(survey.fleet, node.host).hand.remove(leftover))}`"
+        return f"`{OnHost(survey.fleet, node.host, manual.remove(hand, leftover))}`"
 
     for container in node.containers:
         stray = container.role is None and container.name != name and container.kept_name is None
@@ -485,7 +491,8 @@ def restart_policy_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding
         return
     # An open run has removed the policy on purpose, and a unit (as with a quadlet) needs none.
     if not any(True for _ in node.open_keeps()) and not recreated_by_unit(node, own):
-        command = OnHost(survey.fleet, node.host, runtime_of(survey.fleet, node.host).hand.autostart(own.name))
+        hand = runtime_of(survey.fleet, node.host).hand
+        command = OnHost(survey.fleet, node.host, manual.set_autostart(hand, own.name, on=True))
         yield NO_RESTART_POLICY.on(node.name, instance=called(survey, node, own), command=command)
 
 
@@ -498,13 +505,18 @@ CRASH_LOOP = FindingType(
 )
 
 
+CRASH_LOOP_WITH_ERROR = CRASH_LOOP.variant(N_("{node}: {instance} exits{exit_code}: {error}"), "")
+
+
 def crash_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
-    """Report an etcd that is crash-looping."""
-    own = own_of(survey.fleet, node)
-    if own is not None and own.state == "restarting":
+    """Report an etcd that is crash-looping, or that has exited with a fatal error."""
+    own, error = own_of(survey.fleet, node), "" if node.damage else node.last_error  # the damage's finding quotes it
+    if own is not None and (own.state == "restarting" or error):
         code = _(" (exit code {exit_code})", exit_code=own.exit_code) if own.exit_code else ""
         logs = OnHost(survey.fleet, node.host, runtime_of(survey.fleet, node.host).hand.logs(own.name))
-        yield CRASH_LOOP.on(node.name, instance=called(survey, node, own), exit_code=code, logs=logs)
+        yield (CRASH_LOOP_WITH_ERROR if error else CRASH_LOOP).on(
+            node.name, instance=called(survey, node, own), exit_code=code, error=error, logs=logs
+        )
 
 
 RULES: tuple[Rule, ...] = (unmanageable_findings,)

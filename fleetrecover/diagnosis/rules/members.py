@@ -61,7 +61,6 @@ SPLIT_BRAIN = FindingType(
     "split-brain",
     Severity.ERROR,
     N_("SPLIT BRAIN: healthy members report different member lists ({sides}), and both sides accept client requests"),
-    N_("stop etcd on the side that should be gone, then check again: {commands}"),
 )
 
 OTHER_QUORUM = SPLIT_BRAIN.variant(

@@ -22,7 +22,7 @@ from fleetrecover.cluster.replica import (
 )
 from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.cluster.versions import version_of
-from fleetrecover.diagnosis.advice import no_container
+from fleetrecover.diagnosis.advice import can_build_instance, no_container
 from fleetrecover.diagnosis.data_advice import (
     backup_advice,
     rebuild_database_advice,
@@ -104,7 +104,7 @@ def _finding(survey: Survey, found: Sequence[NodeFacts], source: NodeFacts) -> F
 def _restore_or_give_up(survey: Survey, best: NodeFacts, source: NodeFacts) -> str:
     """Return the advice for the node with the newest data, which cannot be the survivor."""
     first, recover = "", recover_from(source.name)
-    if own_container(survey, source) is None:
+    if own_container(survey, source) is None and not can_build_instance(survey, source):
         noun, create = noun_for(survey, source), no_container(survey, source)
         first = suggest("{node} has no etcd {noun}: {create}; then ", node=source.name, noun=noun, create=create)
     problem = without_database(best)

@@ -7,19 +7,16 @@ that would stop a supervised container is refused. The exception is a systemd un
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator
 
 from fleetrecover.cluster.instances import called, noun_for
 from fleetrecover.cluster.supervisors import cannot_hold, own_units
-from fleetrecover.commands.shell import quote
-from fleetrecover.commands.units import drop_in
 from fleetrecover.diagnosis.advice import by_unit
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.facts import Container, NodeFacts, Supervisor, SupervisorKind, Survey
 from fleetrecover.language import N_, _, formatted
-from fleetrecover.runtime import MANAGERS, Manager, managers_of, on_again
+from fleetrecover.runtime import MANAGERS, Manager, managers_of, manual
 
 UNIT_HELD = "unit-held"
 """The code of `UNIT_STILL_HELD`."""
@@ -92,7 +89,7 @@ def _switched_off(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report cron lines that were commented out for a recovery, once the node is healthy again."""
     for starter in node.starters:
         if starter.kind is SupervisorKind.CRON and not starter.enabled and node.healthy:
-            command = OnHost(survey.fleet, node.host, on_again(starter.name))
+            command = OnHost(survey.fleet, node.host, manual.switch_cron(starter.name))
             yield CRON_DISABLED.on(node.name, file=starter.name, line=starter.commands[:120], command=command)
 
 
@@ -110,10 +107,7 @@ def _left_held(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     open_runs = {keep.run for keep in node.open_keeps()}
     for starter in node.starters:
         if starter.held_by and starter.held_by not in open_runs:
-            name = shlex.quote(starter.name)
-            release = f"rm {quote(drop_in(name))} && systemctl daemon-reload"
-            if starter.was_active and not starter.active:
-                release += f" && systemctl start {name}"
+            release = manual.release_unit(starter.name, start=starter.was_active and not starter.active)
             command = OnHost(survey.fleet, node.host, release)
             yield UNIT_STILL_HELD.on(node.name, unit=starter.name, owner=starter.held_by, command=command)
 
@@ -148,5 +142,5 @@ def _own_unit_finding(survey: Survey, node: NodeFacts, starter: Supervisor) -> F
         if_ours=""
         if node.containers
         else _("if it belongs to this cluster, {by_unit}; ", by_unit=by_unit(node, starter)),
-        disable=_("systemctl disable --now {starter} on {node}", starter=shlex.quote(starter.name), node=node.name),
+        disable=f"`{OnHost(survey.fleet, node.host, manual.disable_unit(starter.name))}`",
     )

@@ -35,7 +35,7 @@ from fleetrecover.cluster.versions import (
     unknown_flags,
     wrong_tags,
 )
-from fleetrecover.diagnosis.advice import by_etcdctl
+from fleetrecover.diagnosis.advice import on_host, to_update_urls
 from fleetrecover.diagnosis.data_advice import save_and_restore_advice
 from fleetrecover.diagnosis.finding import (
     Finding,
@@ -49,7 +49,7 @@ from fleetrecover.etcd.stores import Differences, differences
 from fleetrecover.facts import Container, NodeFacts, Survey
 from fleetrecover.language import N_, _, joined
 from fleetrecover.language.message import Message
-from fleetrecover.runtime import runtime_of
+from fleetrecover.runtime import manual, runtime_of
 from fleetrecover.util.text import version_numbers, version_text
 
 FIRST = (3, 5)
@@ -209,8 +209,7 @@ def _cure(kind: _Kind, version: tuple[int, ...], survey: Survey, members: Iterab
     """Return the steps that bring the database's membership up to date."""
     if version >= READS and kind.code == MOVED:
         by = next(iter(survey.healthy), survey.nodes[0])
-        given = [f"member update {hex_id(member.id)} --peer-urls={','.join(member.peer_urls)}" for member in members]
-        return f"`{by_etcdctl(survey, by, *given)}`"
+        return f"`{to_update_urls(survey, by, [(member.id, member.peer_urls) for member in members])}`"
     if version >= READS:
         if kind.code != GHOST:
             return save_and_restore_advice(serves=True)
@@ -473,7 +472,9 @@ DOWNGRADE_ENABLED = FindingType(
 def _downgrade(survey: Survey) -> Iterator[Finding]:
     targets = {node.name: node.db.downgrade for node in survey.nodes if node.db is not None and node.db.downgrade}
     if targets:
-        cancel = by_etcdctl(survey, survey.node(next(iter(targets))), "downgrade cancel")
+        by = survey.node(next(iter(targets)))
+        line = manual.cancel_downgrade(runtime_of(survey.fleet, by.host).hand, own_container(survey, by))
+        cancel = on_host(survey.fleet, by.host, line)
         yield DOWNGRADE_ENABLED.on(None, target=max(targets.values()), hosts=", ".join(targets), cancel=cancel)
 
 

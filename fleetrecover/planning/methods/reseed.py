@@ -18,6 +18,7 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 
+from fleetrecover.cluster.alarms import NOSPACE
 from fleetrecover.cluster.distributions import foreign_bootstrap
 from fleetrecover.cluster.instances import called, named_container, noun_for, original_restart_policy, own_container
 from fleetrecover.cluster.members import ClusterMember, members_of, quorum
@@ -204,7 +205,7 @@ def _note_risks(ctx: PlanContext) -> None:
                 version=version,
             )
         )
-    for alarm in db.alarms if db is not None else ():
+    for alarm in (each for each in (db.alarms if db is not None else ()) if each.kind != NOSPACE):
         ctx.notes.append(
             _(
                 "the alarm {kind} is active in {survivor_node}'s data, and will be active on every member",

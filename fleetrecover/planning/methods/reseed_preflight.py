@@ -31,6 +31,7 @@ from fleetrecover.cluster.replica import Replica, rebootstrapped
 from fleetrecover.cluster.supervisors import units_of
 from fleetrecover.cluster.versions import version_of
 from fleetrecover.commands import salvage
+from fleetrecover.diagnosis.rules.hosts import obstacle
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.etcd.log import Log, compare_logs
 from fleetrecover.etcd.membership import hex_id
@@ -309,6 +310,8 @@ def _data(survey: Survey, survivor: NodeFacts, log: Log) -> Iterator[Refusal]:
 def _host(survey: Survey, node: NodeFacts, member: ClusterMember, survivor: NodeFacts) -> Iterator[Refusal]:
     name, data = node.name, node.data
     yield from _definition(survey, node, member, survivor)
+    if (found := obstacle(survey, node)) is not None:
+        yield Refusal(name, "files" if files_missing(node) else found.code, found.message)
     rt = runtime_of(survey.fleet, node.host)
     why = rt.cannot_fence(node.cli_version) if node.cli_version is not None else ""
     if why:
@@ -386,9 +389,6 @@ def _definition(survey: Survey, node: NodeFacts, member: ClusterMember, survivor
             member_peer_urls=", ".join(member.peer_urls),
         )
         yield Refusal(node.name, "wrong-address", text)
-    if files_missing(node):
-        fault = files_missing(node)[0]
-        yield Refusal(node.name, "files", formatted("{}: {} {}", node.name, fault.path, fault.what))
 
 
 def derive_definition(

@@ -13,6 +13,7 @@ from __future__ import annotations
 import posixpath
 from collections.abc import Mapping
 
+from fleetrecover.cluster.alarms import NOSPACE, alarms_of
 from fleetrecover.cluster.interrupted import post_reset_membership
 from fleetrecover.cluster.members import ClusterMember, members_of
 from fleetrecover.cluster.placement import changes, misplaced
@@ -219,4 +220,15 @@ def _isolated_reset(
         extra={"snapshot-count": "1"},
     )
     revision = node.db.revision if node.db is not None else 0
-    return Quarantine(node.name, paths, data, shaped, name, log.node_id, revision, log.last.term, ctx.bump)
+    return Quarantine(
+        node.name,
+        paths,
+        data,
+        shaped,
+        name,
+        log.node_id,
+        revision,
+        log.last.term,
+        ctx.bump,
+        NOSPACE in alarms_of([node]),
+    )

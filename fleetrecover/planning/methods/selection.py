@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from fleetrecover.cluster.alarms import NOSPACE, alarms_of
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.options import AUTO, RecoverOptions
@@ -48,6 +49,11 @@ def choose_method(ctx: PlanContext, *, survivor_is_fixed: bool) -> Method:
         own = own_container(ctx.survey, survivor)
         embedded_in = ctx.runtime(survivor).within(own.spec) if own is not None and own.spec is not None else ""
         method = method_of(ctx.options, ctx.open_run, reseed, estimates, embedded_in)
+        free = ctx.options.method == AUTO and not (survivor_is_fixed or embedded_in or ctx.options.writable_first)
+        if free and ctx.bump and NOSPACE in alarms_of([survivor]):
+            method = Method(
+                RESET, _("under the alarm NOSPACE, the history must be freed before the revision is raised")
+            )
         if estimates.large and not survivor_is_fixed:
             ctx.notes.append(estimates.told())
     if data_size(survivor) >= BULK and not ctx.is_adopted(survivor):

@@ -393,7 +393,7 @@ def test_a_disk_on_which_nothing_was_written_is_said_to_be_so() -> None:
 
 @pytest.mark.parametrize("removed_too", [False, True])
 def test_what_is_in_a_log_alone_is_kept_and_gone_on_without(removed_too: bool) -> None:
-    """Where the survivor has no container, the command alone would be refused at once: what comes before it is said first."""
+    """The command is the same where the survivor has no container, since `recover` creates one."""
     best = node(3, removed(), containers=DOWN, db=database(5, applied=10))
     chief = node(2, log(2, [(1, 3), (4, 12)], commit=9), containers=() if removed_too else DOWN)
     found = diagnose(survey(node(1, None), chief, best), RecoverOptions(frozenset({"etcd1"})))
@@ -402,13 +402,13 @@ def test_what_is_in_a_log_alone_is_kept_and_gone_on_without(removed_too: bool) -
         "`fleetrecover recover --survivor etcd2 --dead etcd1` recovers without it"
     )
     assert command and "keep its disk" in before
-    assert ("etcd2 has no etcd container" in before and "`fleetrecover run-config etcd2`" in before) is removed_too
+    assert "has no etcd container" not in before
     # as where the better data can be restored, and is to be given up
     better = replace(best, db=database(50, applied=25))
     found = diagnose(survey(node(1, None), chief, better), RecoverOptions(frozenset({"etcd1"})))
     before = found.cause.advice.partition("`fleetrecover recover --survivor etcd2`")[0] if found.cause else ""
     assert "to discard that data: " in before
-    assert ("etcd2 has no etcd container" in before.partition("to discard that data: ")[2]) is removed_too
+    assert "has no etcd container" not in before
 
 
 # --- what is announced is what is done ---
@@ -420,9 +420,9 @@ def advice(*nodes: NodeFacts) -> str:
 
 
 def test_the_way_out_only_promises_who_can_survive() -> None:
-    assert "recovers from the data of etcd1" in advice(node(1, log(1, [(1, 3), (2, 9)])), node(2, emptied(2)))
+    assert "`fleetrecover recover --survivor etcd1`" in advice(node(1, log(1, [(1, 3), (2, 9)])), node(2, emptied(2)))
     told = advice(node(2, emptied(2)), node(3, removed()))
-    assert "` recovers from" not in told and "shows how to restore" in told
+    assert "--survivor" not in told and "`fleetrecover recover`" in told
 
 
 def test_the_way_out_takes_a_run_back_that_goes_on_from_another() -> None:
@@ -440,7 +440,7 @@ def test_data_that_an_open_run_keeps_is_not_moved_away_by_hand() -> None:
         chief = replace(chief, data=replace(chief.data, has_member=has_member))
         told = same_machine(survey(chief, node(2, other)))[0].advice
         assert f"to recover from etcd2: `fleetrecover undo {RUN}`" in told
-        assert 'to recover from etcd1: `ssh 10.0.0.2 "docker stop -t 30 etcd && mv ' in told
+        assert "to recover from etcd1: `fleetrecover recover --survivor etcd1`" in told
 
 
 # --- a repair that lost its quorum ---

@@ -26,7 +26,10 @@ from fleetrecover.steps import StartOriginal
 from tests.fakes.nodes import FakeFleet, make_log
 
 CA, CERT, KEY = "/etc/kubernetes/ssl/kube-ca.pem", "/etc/kubernetes/ssl/n.pem", "/etc/kubernetes/ssl/n-key.pem"
-COPY = f'copy it from n1: `ssh 10.0.0.1 "cat {CA}" | ssh 10.0.0.2 "tee {CA}" >/dev/null`, then `fleetrecover recover`'
+COPY = (
+    f'copy the files from n1: `ssh 10.0.0.1 "tar -C / -ch {CA[1:]}" | ssh 10.0.0.2 "tar -C / --numeric-owner -xp"`, '
+    "then `fleetrecover recover`"
+)
 
 
 def certificate(*faults: FileFault, matches: bool | None = True) -> Certificate:
@@ -147,7 +150,7 @@ def test_empty_keys_are_missing_for_a_joiner_too_and_directories_are_not(tmp_pat
 
 
 def test_a_missing_ca_is_an_error_that_says_who_has_it() -> None:
-    survey = with_certificates(whole(), n2=certificate(FileFault(CA, "is missing")))
+    survey = with_certificates(whole(), n2=certificate(FileFault(CA, "is missing", ("n1",))))
     [found] = [f for f in judged(survey).findings if f.code == "certificate-file"]
     assert (found.severity.value, found.message) == ("error", f"n2: {CA} is missing")
     assert found.advice == COPY
@@ -177,7 +180,7 @@ def test_where_quorum_can_start_without_it_the_node_is_not_started() -> None:
 
 
 def test_where_it_cannot_nothing_is_begun() -> None:
-    gone = certificate(FileFault(CA, "is missing"))
+    gone = certificate(FileFault(CA, "is missing", ("n1",)))
     found = judged(with_certificates(whole(), n2=gone, n3=gone))
     assert (found.verdict, found.remedy) == (Verdict.QUORUM_LOST, Remedy.BLOCKED)
     with pytest.raises(Refused, match=f"n2: {CA} is missing; nothing was changed") as caught:

@@ -1,0 +1,43 @@
+"""Decide whether an available cluster has started again from nothing, and which data is from before that.
+
+Such a cluster is rarely at revision 1, because Kubernetes fills it with its defaults at once.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from fleetrecover.cluster.lineage import restore_records
+from fleetrecover.cluster.members import host_of_url
+from fleetrecover.cluster.runs import last_recovery
+from fleetrecover.etcd.membership import Member
+from fleetrecover.facts import NodeFacts, Survey
+
+
+def may_be_wiped(node: NodeFacts) -> bool:
+    """Return whether a healthy member may have started on an empty directory, and not from a restore or a bump.
+
+    Each revision takes a log entry, so more revisions than entries were inherited. A restore also starts the log with a
+    snapshot, at the index of its last member.
+    """
+    if node.serves is None or node.serves.revision > node.serves.commit:
+        return False
+    return node.log is None or not 0 < node.log.snapshot.index <= len(node.log.configuration.voters)
+
+
+def is_fuller(node: NodeFacts, revision: int, members: Iterable[Member]) -> bool:
+    """Return whether a database with this revision and these members is ahead of a healthy member's cluster."""
+    live = node.members or ()
+    ids, places = {each.id for each in live}, {host_of_url(url) for each in live for url in each.peer_urls}
+    # A directory that etcdutl restored without flags lists only localhost, and was still meant for this host.
+    ours = any(each.id in ids or (places | {"localhost"}) & set(map(host_of_url, each.peer_urls)) for each in members)
+    return ours and node.serves is not None and revision > node.serves.revision
+
+
+def was_chosen(survey: Survey) -> bool:
+    """Return whether the available cluster is the result of one of our runs, which has shown what it gave up."""
+    clusters = {status.cluster_id for status in survey.serving}
+    if any(each.cluster in clusters for each in restore_records(survey)):
+        return True
+    last, revision = last_recovery(survey), max((status.revision for status in survey.serving), default=0)
+    return last is not None and last.proof is not None and revision >= last.proof.served

@@ -1,0 +1,222 @@
+"""Each kind of command that advice prints for another program works when it is typed in the state that prints it."""
+
+from __future__ import annotations
+
+import shlex
+import shutil
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from benchmarks.shapes import MAKES, manage, unmanage
+from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.commands.units import drop_in
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.rules.versions import MOVED
+from fleetrecover.inventory.loader import load_fleet
+from fleetrecover.lab import Lab, breaks, rke, systemd
+from fleetrecover.lab.image import image_name
+from fleetrecover.remote import open_transport
+from fleetrecover.runtime import manual
+from fleetrecover.survey.collect import take_survey
+from tests.e2e.advice import finding, follow, quoted, type_lines, types
+from tests.e2e.conftest import ELECTION, Fleet
+from tests.e2e.outages import assert_whole
+from tests.e2e.scenes import lose_two
+from tests.e2e.test_findings import SSL, expired_certificate
+
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
+
+
+def run_etcd(lab: Lab, name: str, *swaps: tuple[str, str]) -> None:
+    """Run RKE's etcd container on a host, with words of its command replaced."""
+    spec = next(each for each in lab.state.hosts if each.name == name)
+    line = shlex.join(rke.etcd_run(spec, lab.state.hosts, lab.version, election=ELECTION))
+    for old, new in swaps:
+        line = line.replace(old, new)
+    lab.shell(name, line)
+
+
+@types(manual.stop, manual.set_autostart, manual.rename, manual.remove, manual.switch_cron)
+def test_commands_for_containers_and_cron_leave_one_etcd_that_starts_by_itself(fleet: Fleet) -> None:
+    lab, tool = fleet(1)
+    keys = lab.client().fill("/k/", 5)
+    lab.shell("etcd1", "docker update --restart=no etcd")
+    follow(tool, "no-restart-policy")
+    lab.shell("etcd1", "docker stop etcd; docker rename etcd first")
+    run_etcd(lab, "etcd1", ("--name=etcd ", "--name=second "))
+    lab.shell("etcd1", "docker rename first etcd")
+    lab.wait_healthy()
+    assert "docker rename second etcd" in finding(tool, "second-container")["advice"]
+    type_lines(finding(tool, "second-container")["advice"])
+    follow(tool, "second-container")  # the unused one still has its restart policy
+    lab.shell("etcd1", "docker stop etcd-unused; docker rm etcd-unused")
+    run_etcd(lab, "etcd1", ("--name=etcd ", "--name=twin "), (":2379", ":12379"), (":2380", ":12380"))
+    assert "docker stop" in finding(tool, "second-container")["advice"]
+    follow(tool, "second-container")
+    follow(tool, "leftover-container")
+    breaks.manager(lab, "etcd1")
+    try:
+        follow(tool, "managed-by-cron")
+        follow(tool, "switched-off")
+        assert lab.shell("etcd1", f"cat {breaks.CRON}") == breaks.MANAGER
+    finally:
+        breaks.manager_gone(lab, "etcd1")
+    assert lab.shell("etcd1", "docker ps -a --format '{{.Names}}'").split() == ["etcd"]
+    assert_whole(lab, tool, keys)
+
+
+@types(manual.copy_out)
+def test_data_inside_a_container_is_saved_before_anything_stops_it(fleet: Fleet) -> None:
+    lab, tool = fleet(1)
+    lab.shell("etcd1", "docker rm -f etcd")
+    run_etcd(lab, "etcd1", ("--data-dir=/var/lib/rancher/etcd/", "--data-dir=/inside"))
+    lab.wait_healthy()
+    keys = lab.client().fill("/k/", 5)
+    assert quoted(finding(tool, "in-container")["advice"]) == ["fleetrecover snapshot save"]
+    assert tool.run("snapshot", "save").code == 0
+    lab.shell("etcd1", "docker stop etcd; rm -rf /var/lib/etcd")
+    type_lines(finding(tool, "in-container")["advice"], DIR="/var/lib/etcd")
+    lab.shell("etcd1", "docker rm etcd")
+    run_etcd(lab, "etcd1")
+    lab.wait_healthy()
+    assert_whole(lab, tool, keys)
+
+
+@types(manual.pull_image)
+def test_a_container_is_built_from_an_image_that_has_to_be_pulled(fleet: Fleet) -> None:
+    lab, tool = fleet(1)
+    keys, image = lab.client().fill("/k/", 5), f"127.0.0.1:5000/etcd:v{lab.version}"
+    lab.write("etcd1", "/root/registry.py", Path(__file__).with_name("registry.py").read_bytes())
+    lab.shell("etcd1", f"docker rm -f etcd; docker save -o /root/image.tar {image_name(lab.version)}")
+    server = lab.shell("etcd1", "setsid python3 /root/registry.py /root/image.tar 5000 >/dev/null 2>&1 & echo $!")
+    try:
+        refused = tool.run("recover", "--yes", lab.name, "--image", image)
+        assert refused.code == 20, refused.err
+        lab.shell(
+            "etcd1", "curl -s --noproxy '*' --retry 60 --retry-connrefused --retry-delay 1 http://127.0.0.1:5000/v2/"
+        )
+        type_lines(refused.err)
+    finally:
+        lab.shell("etcd1", f"kill {server.strip()}; rm /root/image.tar /root/registry.py")
+    tool.recover(lab.name, "--image", image)
+    assert_whole(lab, tool, keys)
+
+
+@types(manual.rke_rotate_certificates)
+def test_rotating_certificates_as_rke_does_ends_an_outage_from_an_expired_one(fleet: Fleet) -> None:
+    lab, tool = fleet(1)
+    keys, file = lab.client().fill("/k/", 5), lab.host("etcd1").path(f"{SSL}/{lab.state.hosts[0].certificate}.pem")
+    valid = file.read_bytes()
+    file.write_bytes(expired_certificate())
+    lab.shell("etcd1", "docker restart etcd")
+    assert quoted(finding(tool, "certificate-expired")["advice"]) == [manual.rke_rotate_certificates()]
+    file.write_bytes(valid)  # RKE issues one from the same CA, and restarts the container
+    lab.shell("etcd1", "docker restart etcd")
+    lab.wait_healthy()
+    assert_whole(lab, tool, keys)
+
+
+@types(manual.move_file)
+def test_moving_a_damaged_database_away_lets_etcd_rebuild_it(fleet: Fleet) -> None:
+    """It is advised where the files could not be checked for a salvage, so the test leaves that check out."""
+    lab, tool = fleet(1)
+    keys = lab.client().fill("/k/", 5)
+    lab.shell("etcd1", "docker stop etcd; dd if=/dev/zero of=/var/lib/etcd/member/snap/db bs=4096 count=2 conv=notrunc")
+    inventory = load_fleet(lab.inventory)
+    with closing(open_transport(inventory)) as transport:
+        unsalvaged = diagnose(take_survey(inventory, transport), RecoverOptions())
+    type_lines(unsalvaged.cause.advice)
+    tool.recover(lab.name)
+    assert_whole(lab, tool, keys)
+
+
+@types(manual.update_peer_urls, manual.cancel_downgrade)
+def test_etcdctl_commands_repair_a_stale_peer_url_and_cancel_a_downgrade(fleet: Fleet) -> None:
+    lab, tool = fleet(1, "3.5.16")
+    member = lab.etcdctl("etcd1", "member", "list").stdout.partition(",")[0]
+    urls = ",".join(f"https://{lab.state.hosts[0].address}:{port}" for port in (2380, 2381))
+    assert lab.etcdctl("etcd1", "member", "update", member, f"--peer-urls={urls}").returncode == 0
+    lab.upgrade_etcd("etcd1", "3.6.14")
+    lab.wait_healthy()
+    follow(tool, MOVED)
+    lab.shell(
+        "etcd1", "for n in $(seq 60); do docker exec etcd etcdctl downgrade enable 3.5 && exit; sleep 1; done; exit 1"
+    )
+    follow(tool, "downgrade-enabled")
+
+
+@pytest.mark.skipif(not systemd.PROGRAM.exists(), reason="systemd is not installed on this machine")
+@types(manual.start_unit, manual.disable_unit, manual.release_unit)
+def test_commands_for_units_leave_etcd_running_under_its_own(fleet: Fleet) -> None:
+    lab, tool = fleet(1, "3.5.30")
+    keys = lab.client().fill("/k/", 5)
+    try:
+        manage(lab, MAKES)
+        lab.shell("etcd1", "systemctl stop etcd; docker rm -f etcd")
+        type_lines(finding(tool, "no-container")["advice"])
+        lab.wait_healthy()
+        held = drop_in("etcd.service")
+        lab.shell("etcd1", f"mkdir -p $(dirname {held})")
+        lab.write("etcd1", held, HELD)
+        lab.shell("etcd1", "systemctl daemon-reload")
+        follow(tool, "unit-held")
+        lab.write("etcd1", f"{systemd.SETTINGS}/other-etcd.service", OTHER)
+        lab.shell("etcd1", "systemctl daemon-reload; systemctl enable other-etcd.service")
+        follow(tool, "etcd-unit")
+        assert_whole(lab, tool, keys)
+    finally:
+        lab.shell("etcd1", f"rm -f {systemd.SETTINGS}/other-etcd.service")
+        unmanage(lab)
+
+
+HELD = b"# fleetrecover r20260101T000000Z-abcd: this unit is held while the run is under way; before, it was active\n"
+OTHER = b"[Service]\nExecStart=/usr/bin/etcd\n[Install]\nWantedBy=lab.target\n"
+
+
+@types(manual.move_data, manual.copy_files)
+def test_a_copied_disk_is_moved_away_and_a_reinstalled_host_gets_its_certificates(fleet: Fleet) -> None:
+    lab, tool = fleet(3)
+    keys = lab.client().fill("/k/", 5)
+    lab.shell("etcd3", "docker stop etcd; rm -rf /var/lib/etcd/member")
+    shutil.copytree(*(lab.host(name).path("/var/lib/etcd/member") for name in ("etcd1", "etcd3")))
+    follow(tool, "same-machine")
+    key = f"{SSL}/{lab.state.hosts[2].certificate}-key.pem"
+    lab.shell("etcd1", f"chown 52034:52034 {key}")
+    lab.shell("etcd3", f"docker rm -f etcd; rm -rf /var/lib/etcd {SSL}")
+    refused = tool.run("recover", "--yes", lab.name)
+    assert refused.code == 10, refused.err
+    assert finding(tool, "run-open") is None
+    follow(tool, "certificate-file")
+    assert lab.shell("etcd3", f"stat -c %u {key}") == "52034\n"
+    tool.recover(lab.name)
+    assert_whole(lab, tool, keys)
+
+
+@types(manual.rke_up)
+def test_hosts_that_a_recovery_leaves_out_come_back_through_rke_as_advised(fleet: Fleet) -> None:
+    lab, tool = fleet(3)
+    keys, lost = lose_two(lab), lab.state.hosts[1:]
+    pairs = {
+        each.name: {end: lab.host("etcd1").path(f"{SSL}/{each.certificate}{end}") for end in (".pem", "-key.pem")}
+        for each in lost
+    }
+    issued = {file.name: file.read_bytes() for pair in pairs.values() for file in pair.values()}
+    for host in lab.hosts:
+        lab.shell(host.name, f"cd {SSL}; rm {' '.join(issued)}")
+    assert manual.rke_up() not in tool.run("diagnose", "-v").out, "a majority is empty"
+    done = tool.recover(lab.name)
+    assert (done.code, done.document["outcome"]) == (10, "recovered")
+    assert "remove etcd2, etcd3 from cluster.yml and run `rke up`" in done.document["next"]
+    # The first `rke up` finds nothing to remove. For a host that is new to its state file, the second issues the
+    # certificate, adds the member, and starts etcd with the state `existing`.
+    everyone = ",".join(f"{each.member}=https://{each.address}:2380" for each in lab.state.hosts)
+    for count, each in enumerate(lost, 2):
+        for name, content in issued.items():
+            lab.write(each.name, f"{SSL}/{name}", content, "600")
+        add = f"docker exec etcd etcdctl member add {each.member} --peer-urls=https://{each.address}:2380"
+        lab.shell("etcd1", f"for n in $(seq 60); do {add} && exit; sleep 1; done; exit 1")
+        run_etcd(lab, each.name, ("state=new", "state=existing"), (everyone, ",".join(everyone.split(",")[:count])))
+        lab.wait_healthy([each.name])
+    assert_whole(lab, tool, keys)

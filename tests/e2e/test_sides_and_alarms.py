@@ -1,0 +1,132 @@
+"""What `recover` does by itself after the prompt: give up a side, build a container, and clear the alarm NOSPACE."""
+
+from __future__ import annotations
+
+import pytest
+
+from fleetrecover.lab import Lab
+from tests.e2e.advice import finding, run_first
+from tests.e2e.conftest import Fleet
+from tests.e2e.outages import assert_whole
+from tests.e2e.test_printed_commands import run_etcd
+from tests.e2e.tool import original_containers
+
+pytestmark = pytest.mark.lab
+
+QUOTA = 4_000_000
+
+
+def exceed_quota(lab: Lab) -> dict[str, str]:
+    """Give every member a small quota, and fill it with history."""
+    for host in lab.hosts:
+        lab.shell(host.name, "docker stop etcd; docker rm etcd")
+        run_etcd(lab, host.name, ("/usr/local/bin/etcd", f"/usr/local/bin/etcd --quota-backend-bytes={QUOTA}"))
+    lab.wait_healthy()
+    client = lab.client()
+    keys = client.fill("/k/", 20)
+    with pytest.raises(Exception, match="database space exceeded"):
+        for _ in range(1000):
+            client.put("/churn", "x" * 100_000)
+    return keys
+
+
+@pytest.mark.parametrize(
+    ("nodes", "lost"),
+    [(1, ()), pytest.param(3, (), marks=pytest.mark.slow), pytest.param(3, ("etcd2", "etcd3"), marks=pytest.mark.slow)],
+)
+def test_a_recovery_under_nospace_ends_writable_with_the_history_freed(fleet: Fleet, nodes: int, lost: tuple[str, ...]):
+    lab, tool = fleet(nodes)
+    keys = exceed_quota(lab)
+    for name in lost:
+        lab.remove_etcd(name)
+        lab.wipe(name)
+    assert tool.recover(lab.name).code == 0
+    for host in lab.hosts:
+        lab.client().put("/after", "1", host.name)
+        assert lab.host(host.name).path("/var/lib/etcd/member/snap/db").stat().st_size < QUOTA / 2
+    assert_whole(lab, tool, keys)
+
+
+@pytest.mark.slow
+def test_survivor_fences_a_second_cluster_that_serves_and_undo_brings_it_back(fleet: Fleet) -> None:
+    """RKE starts two reinstalled hosts empty beside a member that was restored, and Kubernetes writes to both sides."""
+    lab, tool = fleet(3)
+    keys = lab.client().fill("/k/", 20)
+    assert tool.run("snapshot", "save", "nightly").code == 0
+    lab.power_off("etcd2", "etcd3")
+    lab.wipe("etcd2")
+    lab.wipe("etcd3")
+    restore = ("snapshot", "restore", "nightly", "--dead", "etcd2", "--dead", "etcd3", "--replace-living")
+    assert tool.run(*restore, "--yes", lab.name).code in (0, 10)
+    lab.power_on("etcd2", "etcd3")
+    lab.wait_healthy(["etcd2", "etcd3"])
+    lab.client().put("/stray", "1", "etcd2")
+    found = finding(tool, "two-clusters")
+    assert "no side is ahead" in found["message"] and "(ahead)" not in found["advice"]
+    assert tool.run("recover", "--yes", lab.name).code == 12
+    done = run_first(tool, found["advice"], "--yes", lab.name)
+    assert done.code == 0, done.err
+    assert "--survivor gives up etcd2, etcd3" in " ".join(done.err.split())
+    assert_whole(lab, tool, keys)
+    assert lab.client().get("/stray", "etcd2") is None
+    assert "/stray" in lab.shell("etcd2", "grep -rahom1 /stray /var/lib/etcd.fleetrecover/*/original")
+
+
+@pytest.mark.slow
+def test_with_every_container_gone_the_survivors_is_built_from_a_snapshot_of_ours(fleet: Fleet) -> None:
+    lab, tool = fleet(3)
+    assert tool.run("snapshot", "save").code == 0
+    keys, before = lab.client().fill("/k/", 20), original_containers(lab)
+    lab.wait_healthy()
+    for host in lab.hosts:
+        lab.remove_etcd(host.name)
+    lab.wipe("etcd1")
+    lab.wipe("etcd2")
+    seen = tool.run("diagnose")
+    assert seen.code == 11 and "Next: `fleetrecover recover`" in seen.out and "rke up" not in seen.out, seen.out
+    assert tool.recover(lab.name).document["survivor"]["name"] == "etcd3"
+    assert_whole(lab, tool, keys)
+    for name, built in original_containers(lab).items():
+        assert (built["binds"], built["restart"]) == (before[name]["binds"], "always")
+        assert "--initial-cluster-state=existing" in built["command"]
+
+
+@pytest.mark.parametrize("evidence", ["directory", pytest.param("snapshot", marks=pytest.mark.slow)])
+def test_a_wiped_cluster_is_not_healthy_beside_fuller_data_and_one_command_brings_that_back(
+    fleet: Fleet, evidence: str
+):
+    lab, tool = fleet(1)
+    keys = {f"/k/{n}": "v" for n in range(20)}
+    for key, value in keys.items():
+        lab.client().put(key, value)
+    if evidence == "snapshot":
+        assert tool.run("snapshot", "save", "nightly").code == 0
+    assert tool.run("diagnose").code == 0
+    away = "mv member member.bak" if evidence == "directory" else "rm -r member"
+    lab.shell("etcd1", f"docker stop etcd; cd /var/lib/etcd; {away}; docker start etcd")
+    lab.wait_healthy()
+    lab.client().put("/registry/namespaces/default", "as Kubernetes does at once")
+    assert [tool.run(command).code for command in ("diagnose", "check")] == [10, 10]
+    done = run_first(tool, finding(tool, "fuller-data")["advice"], "--yes", lab.name)
+    assert done.code == 0, done.err
+    assert_whole(lab, tool, keys)
+    assert tool.run("diagnose").code == 0
+
+
+@pytest.mark.slow
+def test_diagnose_names_why_etcd_exits_on_intact_data(fleet: Fleet) -> None:
+    lab, tool = fleet(1, "3.5.30")
+    for swap, code, cause in (
+        (("https://0.0.0.0:2380", "https://192.0.2.7:2380"), "address-gone", "192.0.2.7"),
+        (
+            ("--election-timeout", "--listen-metrics-urls=http://127.0.0.1:22 --election-timeout"),
+            "etcd-exits",
+            "address already in use",
+        ),
+    ):
+        lab.shell("etcd1", "docker rm -f etcd")
+        run_etcd(lab, "etcd1", swap, ("--restart=always", "--restart=no"))
+        lab.shell("etcd1", "docker wait etcd")
+        seen = tool.run("diagnose", "--json").document
+        assert code in {each["code"] for each in seen["findings"]}, seen
+        assert cause in seen["why"] and "{" not in seen["why"] and "simply" not in seen["why"]
