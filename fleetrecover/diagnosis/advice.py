@@ -15,7 +15,7 @@ from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.shell import quote
 from fleetrecover.diagnosis.suggestions import RECOVER, OnHost, Rerun, recover_from, suggest
 from fleetrecover.errors import Refused
-from fleetrecover.facts import DataDir, NodeFacts, Supervisor, Survey
+from fleetrecover.facts import Container, DataDir, NodeFacts, Supervisor, Survey
 from fleetrecover.language import _, formatted, joined, ngettext
 from fleetrecover.model import Fleet, Host
 from fleetrecover.runtime import kind_of, manual, named_by_unit, runtime_of
@@ -151,6 +151,12 @@ def to_stop(survey: Survey, node: NodeFacts, *, for_good: bool = False) -> str:
     running = next((c.name for c in node.up), None)
     name = running or own_name(survey, node)
     return on_host(survey.fleet, node.host, manual.stop(hand, name, for_good=for_good))
+
+
+def to_copy_out(survey: Survey, node: NodeFacts, container: Container) -> str:
+    """Return the line that copies the data inside an instance to DIR. No stop comes first: it would delete a pod's files."""
+    hand = runtime_of(survey.fleet, node.host).hand
+    return on_host(survey.fleet, node.host, manual.copy_out(hand, container.name, container.inside, "DIR"))
 
 
 def to_restore(survey: Survey, node: NodeFacts, *options: str, where: str = "") -> str:

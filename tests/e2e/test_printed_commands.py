@@ -28,6 +28,8 @@ from tests.e2e.test_findings import SSL, expired_certificate
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
+MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
+
 
 def run_etcd(lab: Lab, name: str, *swaps: tuple[str, str]) -> None:
     """Run RKE's etcd container on a host, with words of its command replaced."""
@@ -74,13 +76,32 @@ def test_data_inside_a_container_is_saved_before_anything_stops_it(fleet: Fleet)
     run_etcd(lab, "etcd1", ("--data-dir=/var/lib/rancher/etcd/", "--data-dir=/inside"))
     lab.wait_healthy()
     keys = lab.client().fill("/k/", 5)
-    assert quoted(finding(tool, "in-container")["advice"]) == ["fleetrecover snapshot save"]
-    assert tool.run("snapshot", "save").code == 0
-    lab.shell("etcd1", "docker stop etcd; rm -rf /var/lib/etcd")
-    type_lines(finding(tool, "in-container")["advice"], DIR="/var/lib/etcd")
-    lab.shell("etcd1", "docker rm etcd")
+    lab.shell("etcd1", "rm -rf /var/lib/etcd/*")
+    type_lines(finding(tool, "in-container")["advice"], DIR="/var/lib/etcd/saved")
+    lab.shell("etcd1", "docker rm -f etcd; cd /var/lib/etcd; mv saved/member .; rmdir saved")
     run_etcd(lab, "etcd1")
     lab.wait_healthy()
+    assert_whole(lab, tool, keys)
+
+
+@types(manual.copy_out)
+def test_data_inside_a_pod_is_saved_before_the_kubelet_deletes_it(fleet: Fleet) -> None:
+    lab, tool = fleet(1, "3.5.16", runtime="static-pod")
+    keys = {f"/k/{n}": "v" for n in range(20)}
+    for key, value in keys.items():
+        lab.client().put(key, value)
+
+    def run_on(data: str) -> None:
+        edit = f"sed 's,--data-dir=.*,--data-dir={data},' {MANIFEST} >/root/m && mv /root/m {MANIFEST}"
+        runs = f"pgrep -f -- '[-]-data-dir={data} '"
+        lab.shell("etcd1", f"{edit}; for n in $(seq 120); do {runs} && exit; sleep 0.5; done; exit 1")
+        lab.wait_healthy()
+
+    run_on("/var/lib/etcd-new")
+    lab.client().put("/only/inside", "1")
+    type_lines(finding(tool, "fuller-data")["advice"], DIR="/root/saved")
+    run_on("/var/lib/etcd")
+    assert "/only/inside" in lab.shell("etcd1", "grep -rahom1 /only/inside /root/saved; rm -r /root/saved")
     assert_whole(lab, tool, keys)
 
 

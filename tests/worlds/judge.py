@@ -318,13 +318,14 @@ def kind_of_loss(world: World, chosen: Disk) -> str:
 
 
 def serving_is_left_alone(night: Night, step: Step) -> Found:
-    """I8: no reset, and no start of other members, beside a cluster that serves."""
+    """I8: no reset, and no start of other members, beside a cluster that serves, unless `--survivor` gives that up."""
     answer = step.answer
     if answer is None or answer.command.verb != "recover" or not answer.plans or not step.changed:
         return
     if answer.plans[0].remedy not in (Remedy.RESET, Remedy.START):
         return
     there = [host for host in step.before.hosts if host.process is not None and host.process.serving]
+    there = [host for host in there if host.name not in answer.diagnoses[0].given_up]
     hidden = all(not host.reachable and host.name in answer.command.dead for host in there)
     if there and not hidden:
         where = "in reach" if any(host.reachable for host in there) else "out of reach"

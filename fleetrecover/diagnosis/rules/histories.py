@@ -19,7 +19,7 @@ from fleetrecover.cluster.replica import (
 from fleetrecover.cluster.run_data import read_from_backup
 from fleetrecover.cluster.runs import last_recovery
 from fleetrecover.cluster.wiped import was_chosen
-from fleetrecover.diagnosis.advice import on_hosts, set_aside
+from fleetrecover.diagnosis.advice import on_hosts, set_aside, to_copy_out
 from fleetrecover.diagnosis.data_advice import (
     GIVEN_UP,
     conflict_advice,
@@ -60,7 +60,7 @@ CLUSTER_EMPTY = FindingType(
 FULLER_DATA = FindingType(
     "fuller-data",
     Severity.ERROR,
-    N_("the cluster has started empty and is at revision {revision:,}, but {node}:{path} has revision {before:,}"),
+    N_("{node}:{path} has revision {before:,}, while etcd started empty and is at revision {revision:,}"),
     N_("`{restore}` brings that data back. If the cluster is meant to be new, move that file elsewhere"),
     waits=True,
 )
@@ -68,8 +68,8 @@ FULLER_DATA = FindingType(
 FULLER_VOLUME = FULLER_DATA.variant(
     FULLER_DATA.message,
     N_(
-        "etcd runs on {inside}, which is in no volume. Save its writes with `fleetrecover snapshot save`, and only then "
-        "point --data-dir at the volume that has that file"
+        "etcd runs on {inside}, which is in no volume. First save its writes to DIR with `{copy}`, then point "
+        "--data-dir at the volume that has that file"
     ),
 )
 
@@ -82,8 +82,9 @@ def _fuller_finding(survey: Survey, live: Sequence[NodeFacts], revision: int) ->
     own = own_container(survey, node)
     inside = own.inside if own is not None else ""
     restore = Rerun(("snapshot", "restore", "--replace-living", f"{node.name}:{data.part}"))
+    copy = to_copy_out(survey, node, own) if own is not None and inside else ""
     return (FULLER_VOLUME if inside else FULLER_DATA).on(
-        node.name, revision=revision, path=data.part, before=data.revision, restore=restore, inside=inside
+        node.name, revision=revision, path=data.part, before=data.revision, restore=restore, inside=inside, copy=copy
     )
 
 

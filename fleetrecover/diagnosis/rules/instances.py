@@ -24,7 +24,7 @@ from fleetrecover.cluster.instances import (
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import runs_of
 from fleetrecover.cluster.supervisors import recreated_by_unit
-from fleetrecover.diagnosis.advice import engine_advice, no_container
+from fleetrecover.diagnosis.advice import engine_advice, no_container, to_copy_out
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity, type_of
 from fleetrecover.diagnosis.rules.supervisors import manager_findings
 from fleetrecover.diagnosis.suggestions import OnHost, suggest
@@ -318,8 +318,8 @@ DATA_IN_CONTAINER = FindingType(
     Severity.ERROR,
     N_("{node}: the data of {instance} ({where}) is in no mount, so removing the container deletes it"),
     N_(
-        "do not stop or remove it before `fleetrecover snapshot save` has saved that data. Then give etcd a "
-        "--data-dir on a volume"
+        "do not stop or remove it before `{copy}` has copied the data to DIR on the node. Then run etcd with DIR as "
+        "a volume"
     ),
     check="engine",
 )
@@ -330,17 +330,13 @@ def in_container(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     container = own_container(survey, node)
     if container is None or not container.inside:
         return
-    advice = None  # the kubelet deletes a pod's files when it stops, so a running etcd is never stopped first
-    if node.status is None:
-        copy = manual.copy_out(runtime_of(survey.fleet, node.host).hand, container.name, container.inside, "DIR")
-        advice = suggest(
-            "do not stop or remove it before `{copy}` has copied the data to DIR on the node. Then run etcd with DIR "
-            "as a volume",
-            copy=OnHost(survey.fleet, node.host, copy),
-        )
     instance = called(survey, node, container)
     yield DATA_IN_CONTAINER.on(
-        node.name, severity=_severity(node), instance=instance, where=container.inside, advice=advice
+        node.name,
+        severity=_severity(node),
+        instance=instance,
+        where=container.inside,
+        copy=to_copy_out(survey, node, container),
     )
 
 
