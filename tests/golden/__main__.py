@@ -22,7 +22,7 @@ def main() -> int:
     TEXTS.mkdir(exist_ok=True)
     for old in TEXTS.iterdir():
         old.unlink()
-    scripts: dict[str, str] = {}
+    scripts: dict[str, list[str]] = {}
     for name in names():
         (TEXTS / f"{name}.txt").write_text(scene_text(name, scene(name), scripts))
     SCRIPTS.write_text(scripts_text(scripts))

@@ -94,6 +94,7 @@ NO_SHOTS = {
     "completion": "a script for a shell, alike at every width",
     "manual": "a page for man(1), which lays it out",
     "lab ssh": "the terminal is ssh's",
+    **dict.fromkeys(("history", "undelete"), "they need real files; tests/e2e/test_history.py reads their output"),
 }
 """Commands without one, and why."""
 RKE = """cluster_name: prod

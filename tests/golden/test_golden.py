@@ -5,7 +5,6 @@ from __future__ import annotations
 import difflib
 import importlib
 import inspect
-import re
 
 import pytest
 from rich.cells import cell_len
@@ -17,7 +16,7 @@ from tests.golden.commands import MADE, module_text
 from tests.golden.scenes import names, scene
 from tests.golden.stage import say
 from tests.golden.terminals import ESCAPES, NO_SHOTS, SHOTS, seen_on, shot_text
-from tests.golden.texts import ANSWERS, SCRIPTS, SHORT, TEXTS, read_scripts, scene_text
+from tests.golden.texts import ANSWERS, SCRIPTS, TEXTS, read_scripts, scene_text
 
 PASTED = ("plan", "run-config")
 """What is said there are scripts: a line of theirs stays one."""
@@ -40,16 +39,12 @@ def same(kept: str, now: str, name: str) -> None:
 @pytest.mark.sampled(first=1)
 @pytest.mark.parametrize("name", names())
 def test_a_scene(name: str) -> None:
-    scripts: dict[str, str] = {}
+    scripts: dict[str, list[str]] = {}
     text = scene_text(name, scene(name), scripts)
     kept = read_scripts(SCRIPTS.read_text())
-    for script, now in scripts.items():
-        if len(now) > SHORT:
-            continue
-        near = difflib.get_close_matches(
-            now, [o for n, o in kept.items() if n.rpartition(".")[0] == script.rpartition(".")[0]], 1
-        )
-        same(kept.get(script, near[0] if near else ""), now, f"script {script}")
+    for script, variants in scripts.items():
+        for now in (each for each in variants if each not in kept.get(script, ())):
+            same("".join(difflib.get_close_matches(now, kept.get(script, ()), 1)), now, f"script {script}")
     same((TEXTS / f"{name}.txt").read_text(), text, name)
 
 
@@ -117,7 +112,7 @@ def test_nothing_is_kept_that_nobody_asks_for_and_not_too_much() -> None:
     assert {path.name for path in TEXTS.iterdir()} == wanted
     assert sum(path.stat().st_size for path in TEXTS.iterdir()) < KEPT
     text = "".join((TEXTS / f"{name}.txt").read_text() for name in names())
-    assert set(read_scripts(SCRIPTS.read_text())) <= set(re.findall(r"[a-zA-Z.-]+\.[0-9a-f]{5}(?=[ \n])", text))
+    assert set(read_scripts(SCRIPTS.read_text())) <= set(text.split())
 
 
 @pytest.mark.sampled(first=2)

@@ -1,6 +1,6 @@
 """A scene as text: what is typed, what is said, and below a plan the names of the scripts that each of its steps sends.
 
-The scripts themselves stand once each in a file of their own, by their kind of step, action and a few digits of a digest.
+The short scripts stand in a file of their own: under each name, every variant that some scene sends.
 """
 
 from __future__ import annotations
@@ -27,9 +27,11 @@ MARK = "=== "
 SHORT = 700
 LONGEST = 400
 """Bytes of a payload that are kept; of what is longer its digest."""
+Scripts = dict[str, list[str]]
+"""The variants of each script by its name, in the order in which they are first sent."""
 
 
-def scene_text(name: str, scene: Scene, scripts: dict[str, str]) -> str:
+def scene_text(name: str, scene: Scene, scripts: Scripts) -> str:
     """Everything of one scene; its scripts are put into `scripts` by their names."""
     situation = scene.situation()
     fleet = situation.survey.fleet
@@ -46,7 +48,7 @@ def scene_text(name: str, scene: Scene, scripts: dict[str, str]) -> str:
     return "\n".join(lines)
 
 
-def _sent(plan: Any, fleet: Fleet, scripts: dict[str, str]) -> Iterator[str]:
+def _sent(plan: Any, fleet: Fleet, scripts: Scripts) -> Iterator[str]:
     """A line for each step: the names of what it sends, or shows where it is known only then what it sends."""
     for part in [*plan.stages, *([plan.closing] if getattr(plan, "closing", None) else [])]:
         for step in part.steps:
@@ -63,26 +65,27 @@ def _scripts(step: Step, rt: Runtime) -> Iterator[tuple[str, str]]:
         yield f"shown-{type(step).__name__}", "\n".join(shown)
 
 
-def _keep(step: Step, name: str, script: str, scripts: dict[str, str]) -> str:
-    """Keep a script under a name of its own; what is only its own node's number in it is a #."""
+def _keep(step: Step, name: str, script: str, scripts: Scripts) -> str:
+    """Keep a variant of a script, and return its name; what is only its own node's number in it is a #."""
     text = readable(script).replace(step.paths.run, "RUN")
     if number := re.fullmatch(r"n(\d)", step.node):
         text = re.sub(rf"\b(own|etcd-n|10\.0\.0\.){number[1]}\b", r"\1#", text)
-    key = f"{name}.{hashlib.sha256(text.encode()).hexdigest()[:5]}"
-    scripts[key] = text
-    return key
+    if len(text) <= SHORT and text not in scripts.setdefault(name, []):  # the long ones stand in `commands`
+        scripts[name].append(text)
+    return name
 
 
-def scripts_text(scripts: dict[str, str]) -> str:
-    """The scripts as one file, which `read_scripts` reads; the long ones stand in `commands`, with other arguments."""
-    short = {name: text for name, text in scripts.items() if len(text) <= SHORT}
-    return "".join(f"{MARK}{name}\n{text}\n\n" for name, text in sorted(short.items()))
+def scripts_text(scripts: Scripts) -> str:
+    """The scripts as one file, which `read_scripts` reads."""
+    return "".join(f"{MARK}{name}\n{text}\n\n" for name, variants in sorted(scripts.items()) for text in variants)
 
 
-def read_scripts(text: str) -> dict[str, str]:
+def read_scripts(text: str) -> Scripts:
     """The scripts of such a file."""
-    parts = (part.partition("\n") for part in text.split(MARK)[1:])
-    return {name: script.removesuffix("\n\n") for name, _, script in parts}
+    scripts: Scripts = {}
+    for name, _, script in (part.partition("\n") for part in text.split(MARK)[1:]):
+        scripts.setdefault(name, []).append(script.removesuffix("\n\n"))
+    return scripts
 
 
 def readable(script: str) -> str:
