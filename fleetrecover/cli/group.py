@@ -12,7 +12,7 @@ from typer.core import TyperGroup
 
 from fleetrecover.cli.usage import unknown_command
 from fleetrecover.errors import Interrupted
-from fleetrecover.language import told
+from fleetrecover.language import N_, told
 
 
 class CommandGroup(TyperGroup):
@@ -48,17 +48,37 @@ class CommandGroup(TyperGroup):
         except (KeyboardInterrupt, typer.Abort) as error:
             raise Interrupted("interrupted") from error
 
-    def format_commands(self, ctx: Any, formatter: Any) -> None:
-        """Write the list of commands, each with its whole first sentence."""
-        rows = []
-        for name in self.list_commands(ctx):
-            command = self.get_command(ctx, name)
-            if command is not None and not command.hidden:
-                rows.append((name, first_sentence(told(first_paragraph(command.help or "")))))
-        if rows:
-            with formatter.section("Commands"):
-                formatter.write_dl(rows)
+    def list_commands(self, ctx: Any) -> list[str]:
+        """Return the names of the commands, in the order of the help."""
+        return [name for names in self._sections(ctx, super().list_commands(ctx)).values() for name in names]
 
+    def _sections(self, ctx: Any, names: list[str]) -> dict[str, list[str]]:
+        """Group the program's own commands by task. A subcommand's group has one section."""
+        tasks = _TASKS if ctx.parent is None else {}
+        found = {title: [name for name in wanted.split() if name in names] for title, wanted in tasks.items()}
+        return found | {"Commands": [name for name in names if not any(name in each for each in found.values())]}
+
+    def format_commands(self, ctx: Any, formatter: Any) -> None:
+        """Write the commands by task, each with its whole first sentence."""
+        for title, names in self._sections(ctx, self.list_commands(ctx)).items():
+            commands = ((name, self.get_command(ctx, name)) for name in names)
+            rows = [
+                (name, first_sentence(told(first_paragraph(command.help or ""))))
+                for name, command in commands
+                if command is not None and not command.hidden
+            ]
+            if rows:
+                with formatter.section(title):
+                    formatter.write_dl(rows)
+
+
+_TASKS = {
+    N_("Recover a cluster"): "init diagnose recover plan verify undo clean",
+    N_("Bring data back"): "history undelete snapshot",
+    N_("Be prepared"): "check drill lab",
+    N_("Look closer"): "survey hosts run-config inspect runs report support",
+    N_("Set up the shell"): "completion manual",
+}
 
 EXAMPLES: dict[str, tuple[str, ...]] = {
     "survey": ("survey", "survey --save now.json --redact"),

@@ -28,7 +28,7 @@ from fleetrecover.util.signals import Terminated, heed_signals
 app = typer.Typer(
     name="fleetrecover",
     cls=CommandGroup,
-    help=_("Recover an etcd cluster from permanent quorum loss, and report exactly what may have been lost."),
+    help=_("Recover an etcd cluster from permanent quorum loss, and report which writes are at risk."),
     no_args_is_help=True,
     add_completion=False,
     rich_markup_mode=None,
@@ -84,7 +84,7 @@ def options(
         typer.Option("--version", "-V", help=_("Show the version and exit."), is_eager=True, callback=_version),
     ] = False,
 ) -> None:
-    """Recover an etcd cluster from permanent quorum loss, and report exactly what may have been lost.
+    """Recover an etcd cluster from permanent quorum loss, and report which writes are at risk.
 
     These options can go before or after any command. Results go to stdout, progress to stderr.
     """

@@ -201,4 +201,4 @@ ALIASES = {"mend": "reconnect", "newborn": "rebootstrap"}
 """The released names of two faults."""
 BREAKAGES.update({alias: BREAKAGES[name] for alias, name in ALIASES.items()})
 FAULTS = tuple(BREAKAGES)
-"""The names that the help lists, with the aliases last."""
+"""Every name that `lab break` takes, with the aliases last."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import pty
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -56,7 +57,7 @@ def run(tmp_path: Path, *words: str, stdout: int | None = None, **environment: s
 def test_help_is_never_cut_off(tmp_path: Path, words: tuple[str, ...]) -> None:
     done = run(tmp_path, *words)
     told = done.stdout + done.stderr
-    assert "Commands:" in told and "..." not in told.partition("Commands:")[2]
+    assert "Show this message" in told and "..." not in told.partition("Show this message")[2]
     if words[:1] != ("snapshot",) and words[:1] != ("lab",):
         assert "-V, --version" in told and "$NO_COLOR" in told
         assert "has no harmful leftovers" in told
@@ -178,3 +179,12 @@ def test_a_method_that_is_not_there(tmp_path: Path) -> None:
         assert done.returncode == 2
         assert "--method reseat: unknown method" in done.stderr
         assert "auto, reseed, reset" in done.stderr
+
+
+def test_the_help_groups_commands_by_task_and_hides_aliases(capsys: pytest.CaptureFixture[str]) -> None:
+    assert root.run(["--help"]) == 0
+    listed = capsys.readouterr().out.partition("Recover a cluster:")[2]
+    assert re.findall(r"(?m)^  (\S+)", listed)[:3] == ["init", "diagnose", "recover"] and "Commands:" not in listed
+    assert root.run(["lab", "break", "--help"]) == 0
+    faults = capsys.readouterr().out
+    assert "reconnect" in faults and "newborn" not in faults
