@@ -22,6 +22,8 @@ RESET_SECONDS = 4.0
 """Fixed seconds until a reset survivor accepts writes."""
 JOIN_SECONDS = 4.0
 """Fixed seconds for each member that joins."""
+JOIN_STALL = 2.0
+"""Seconds for which writes may stall while members join."""
 
 
 @dataclass(frozen=True)
@@ -88,23 +90,18 @@ class TimeEstimates:
 
     @property
     def large(self) -> bool:
-        """Whether a reseed through the bastion delays the first write by more than it saves until all members are healthy."""
-        later, saved = self.reseed.writable - self.reset.writable, self.reset.whole - self.reseed.whole
-        return self.relayed > 0 and later > saved
+        """Whether a reseed would prolong the outage by more than the stalls that the joins after a reset cause."""
+        return self.reseed.writable - self.reset.writable > JOIN_STALL
 
     def told(self) -> str:
         """Return the estimates as a note for the operator."""
         reset, reseed, speed = self.reset, self.reseed, speed_text(self.link)
         return _(
-            "{total:,.0f} MB at {speed}: a reset accepts writes after about {reset_writable:.0f} s and has all "
-            "members after {reset_whole:.0f} s. --method reseed needs {reseed_whole:.0f} s for both, or accepts "
-            "writes after {quorum_first_writable:.0f} s with --writable-first",
+            "{total:,.0f} MB at {speed}: a reset accepts writes after about {reset:.0f} s, a reseed after {reseed:.0f} s",
             total=self._all / 1e6,
             speed=speed,
-            reset_writable=reset.writable,
-            reset_whole=reset.whole,
-            reseed_whole=reseed.whole,
-            quorum_first_writable=self.quorum_first.writable,
+            reset=reset.writable,
+            reseed=reseed.writable,
         )
 
 

@@ -115,14 +115,16 @@ def method_of(
     if wish.writable_first:
         return Method(RESEED, _("a quorum starts first, as requested with --writable-first"))
     if ways.large:
-        return Method(
-            RESET,
-            _(
-                "a reseed would send too much data through this machine; after a reset, etcd replicates it between "
-                "the hosts"
-            ),
+        why = _(
+            "the survivor accepts writes after about {seconds:.0f} s, and the others join while it serves",
+            seconds=ways.reset.writable,
         )
-    return Method(RESEED, _("members keep their ids and none has to rejoin; for the runbook's method: --method reset"))
+        return Method(RESET, why)
+    why = _(
+        "all members accept writes after about {seconds:.0f} s, and keep their ids; for the runbook's method: --method reset",
+        seconds=ways.reseed.writable,
+    )
+    return Method(RESEED, why)
 
 
 def _for_distribution(within: str, options: RecoverOptions, reseeding: ReseedSpec | Sequence[Refusal]) -> Method:

@@ -219,12 +219,12 @@ def test_nobody_joins_an_etcd_of_unknown_version() -> None:
 
 
 def test_auto_leaves_large_data_to_etcd() -> None:
-    """A reseed would send all of it through this machine before anything serves; the log, too, which no reset sends."""
+    """A reseed would send all of it to every host before anything serves; the log, too, which no reset sends."""
     fleet, wish = broken(3, 2, 0, "3.4.23")
     found = specify_reseed(fleet.survey(), wish, "n1")
-    small, large = TimeEstimates(400_000_000, 3), TimeEstimates(500_000_000, 3)
+    small, large = TimeEstimates(50_000_000, 3), TimeEstimates(200_000_000, 3, direct=2)
     assert [method_of(RecoverOptions(), None, found, ways).name for ways in (small, large)] == ["reseed", "reset"]
-    short, long = (TimeEstimates(100_000_000, 3, log) for log in (100_000_000, 300_000_000))
+    short, long = (TimeEstimates(50_000_000, 3, log) for log in (10_000_000, 150_000_000))
     assert [method_of(RecoverOptions(), None, found, ways).name for ways in (short, long)] == ["reseed", "reset"]
     for asked in (RecoverOptions(method=RESEED), RecoverOptions(writable_first=True)):
         assert method_of(asked, None, found, large).name == "reseed"

@@ -47,7 +47,8 @@ def test_little_data_passes_through_the_bastion_without_a_note():
 
 
 def test_bulk_data_goes_from_host_to_host_on_any_link():
-    plan = plan_for(4000, Link(VPN))
+    assert plan_for(4000, Link(VPN)).method.name == "reset"
+    plan = plan_for(4000, Link(VPN), method="reseed")
     assert (plan.method.name, direct(plan)) == ("reseed", ["n2", "n3"])
     assert "about 2 MB will pass through this machine (20 Mbit/s)" in plan.notes
 
