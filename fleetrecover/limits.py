@@ -1,6 +1,6 @@
 """Every timeout, wait and retry policy, defined once, in seconds, with its reason.
 
-Size limits are in `bounds.py`. Both generate `docs/limits.md`: `python -m tests.limits >docs/limits.md`.
+Size limits are in `bounds.py`. Those that a user can meet are in `docs/limits.md`: `python -m tests.limits >docs/limits.md`.
 """
 
 from __future__ import annotations
@@ -198,7 +198,7 @@ QUARANTINE = 120.0
 TRIAL = 180.0
 """Until a restored snapshot responds in its trial boot, which opens it for the first time."""
 AT_WORK = 2
-"""How long an etcd is observed when one of these three waits is over. If it is still loading its data, the wait goes on."""
+"""How long etcd is observed after any of these three waits. While it still loads data, the wait is renewed, up to 1 s a MB."""
 CRASHED = 5.0
 """How long an etcd that logged a fatal line must stay exited before the wait for it ends. Without such a line, SOON."""
 CRASHES = 3

@@ -12,8 +12,16 @@ from fleetrecover import bounds, limits
 
 HEAD = """# Limits
 
-Generated from `fleetrecover/limits.py` and `fleetrecover/bounds.py` by `python -m tests.limits >docs/limits.md`.
+These are the limits that can end a command, generated from `fleetrecover/limits.py` and `fleetrecover/bounds.py`, which also
+have the internal ones. Only the connection timeout is configurable.
 """
+SHOWN = {
+    limits: "CONNECT AGENT NO_SIGN RECONNECT SEGMENT HASH STOP_GRACE COPY BYTES_A_SECOND LINE S3_SILENCE HEALTHY QUARANTINE "
+    "TRIAL AT_WORK JOINED MEMBER PROMOTE WATCH",
+    bounds: "ANSWER NOISE LOG COMPARED_DATABASE LOSS_NAMES DELETED_KEYS INVENTORY_FILE SOURCE_FILE SAVED_FILE FILE_DEPTH "
+    "FILE_YAML_VALUES",
+}
+"""The limits that a user can meet."""
 UNITS = {1 << 30: "GiB", 1 << 20: "MiB"}
 OTHER_UNITS = {
     "VERIFY_LOOKS": "looks",
@@ -74,14 +82,13 @@ def told(name: str, value: object, module: ModuleType) -> str:
 def page() -> str:
     """The whole page."""
     parts, section = [HEAD], ""
-    for module in (limits, bounds):
-        for row in rows(module):
+    for module, names in SHOWN.items():
+        known = {row.name: row for row in rows(module)}
+        for row in (known[name] for name in names.split()):
             if row.section != section:
                 section = row.section
-                parts.append(
-                    f"\n## {section[0].upper()}{section[1:]}\n\n| Name | Limit | Applies to |\n|---|---|---|\n"
-                )
-            parts.append(f"| `{row.name}` | {row.value} | {row.reason} |\n")
+                parts.append(f"\n## {section[0].upper()}{section[1:]}\n\n| Limit | Applies to |\n|---|---|\n")
+            parts.append(f"| {row.value} | {row.reason} |\n")
     return "".join(parts)
 
 

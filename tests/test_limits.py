@@ -1,4 +1,4 @@
-"""Every wait has one home, a reason, and a line in docs/limits.md."""
+"""Every wait has one home and a reason, and docs/limits.md is current."""
 
 from __future__ import annotations
 
