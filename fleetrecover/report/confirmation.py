@@ -120,9 +120,9 @@ def downtime(survey: Survey, plan: Plan | RestorePlan | UndoPlan) -> str:
     serving = [node.name for node in survey.healthy if node.name in fenced]
     dependents = sorted({name for step in steps if isinstance(step, StopNeighbours) for name in step.names})
     stopped = [_("etcd is stopped on {serving}", serving=_names(serving, "host"))] if serving else []
-    stopped += (
-        [_("{dependents} will be restarted", dependents=_names(dependents, _("container")))] if dependents else []
-    )
+    if dependents:  # An undo's plan names them whether they exist or not.
+        names = _("etcd's dependents") if isinstance(plan, UndoPlan) else _names(dependents, _("container"))
+        stopped.append(_("{dependents} will be restarted", dependents=names))
     if stopped:
         return joined("; ", stopped)
     return _("none (the cluster stays available)") if survey.healthy else _("none added (the cluster is already down)")

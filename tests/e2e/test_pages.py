@@ -153,6 +153,7 @@ def test_each_command_of_the_pages(fleet: Fleet, tmp_path: Path) -> None:
     # 20 if the undone run's backup has more elections than the cluster: clean then asks for --accept-loss
     typed("clean --finished", more=yes, codes=(0, 20))
 
+    typed("snapshot restore before-upgrade --dry-run")
     lab.power_off("etcd3")
     typed("diagnose --dead etcd3", codes=(10,))
     typed("recover --dead etcd3", more=yes, codes=(10,))
