@@ -36,7 +36,7 @@ from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.kubernetes import encryption_keys
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.restore import RestoreState, RestoreTool, restore_state
-from fleetrecover.diagnosis.advice import on_host, refuse_without_rights
+from fleetrecover.diagnosis.advice import is_rke, on_host, refuse_without_rights, rke_advice
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.kubernetes import KubernetesHealth, judge_kubernetes
 from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
@@ -70,7 +70,7 @@ from fleetrecover.planning.units import HOLD, TOUCHING
 from fleetrecover.records.documents import stages_document
 from fleetrecover.records.results import StepResult
 from fleetrecover.remote import look_at
-from fleetrecover.runtime import manual, runtime_of
+from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.snapshots.catalogue import SnapshotState, named_time
 from fleetrecover.snapshots.finder import SnapshotFinder
@@ -537,14 +537,8 @@ def _good(found: Mapping[str, Any]) -> dict[str, Any]:
 
 def _next(survey: Survey, plan: RestorePlan) -> str:
     """Return what to do about the former members. RKE still lists those that the inventory does not."""
-    rke = any("io.rancher.rke.container.name" in each.labels for node in survey.nodes for each in node.containers)
-    if rke and (plan.left_out or plan.dropped):
-        return _(
-            "Remove {hosts} from cluster.yml and run `{up}` before they return, then add them again. RKE would otherwise "
-            "start an empty second cluster on them.",
-            hosts=", ".join((*plan.left_out, *plan.dropped)),
-            up=manual.rke_up(),
-        )
+    if is_rke(survey) and (plan.left_out or plan.dropped):
+        return rke_advice((*plan.left_out, *plan.dropped))
     return reduced_cluster_advice(tuple(plan.left_out), len(survey.nodes)) if plan.left_out else ""
 
 
