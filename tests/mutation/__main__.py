@@ -19,11 +19,11 @@ import pytest
 from tests.mutation.operators import name_of
 from tests.mutation.plugin import Runner
 
-PLACES = ("decide", "etcd", "docker", "commands", "apply")
+PLACES = ("planning", "diagnosis", "survivor", "cluster", "etcd", "docker", "commands", "apply")
 
 
 def main() -> int:
-    """Run, and say how many were killed; the exit code is 1 where a test fails without any, or one lives that is not listed."""
+    """Run, and say how many were killed; the exit code is 1 where a test fails without any, or a mutant lives."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("paths", nargs="*", type=Path, help="files or directories; all that decides something, if none")
     parser.add_argument("--sample", type=int, default=400, help="how many mutants (default: 400)")

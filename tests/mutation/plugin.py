@@ -36,7 +36,6 @@ import hypothesis
 import pytest
 from _pytest.runner import runtestprotocol
 
-from tests.mutation.equivalent import LISTED, read, split
 from tests.mutation.operators import Mutant, mutants, mutated_code, name_of, watched_code
 from tests.mutation.typed import refused
 
@@ -115,7 +114,7 @@ class Runner:
         session.testsfailed = len(broken)
         for number in broken:
             self.dismiss(session, number, screen)
-        chosen, unseen = split(self.choose(), read(LISTED.read_text()))
+        chosen = self.choose()
         print(f"{len(chosen)} mutants, seed {self.seed}, {len(session.items)} tests", file=screen)
         lived = chosen
         if self.types:
@@ -128,8 +127,7 @@ class Runner:
             print(f"lived: {mutant.told}", file=screen)
         killed = len(chosen) - len(lived)
         share = 100 * killed / max(len(chosen), 1)
-        left = f", {len(unseen)} more are listed as equivalent" if unseen else ""
-        print(f"{killed} of {len(chosen)} mutants killed, {share:.1f} %, seed {self.seed}{left}", file=screen)
+        print(f"{killed} of {len(chosen)} mutants killed, {share:.1f} %, seed {self.seed}", file=screen)
         for path in self.paths:
             of, living = (sum(1 for mutant in some if mutant.path == path) for some in (chosen, lived))
             if of:

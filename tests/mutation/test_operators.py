@@ -94,3 +94,9 @@ def test_each_statement_tells_that_it_is_reached() -> None:
             assert space["grade"](points) == said
         assert [line for _, _, line in reached] == lines
     assert {line for *_, line in reached} <= {mutant.statement for mutant in mutants(Path("thing.py"), BRANCHES)}
+
+
+def test_identical_changes_in_one_function_are_numbered() -> None:
+    """`--again` finds a mutant by its change, so two changes must never read the same."""
+    made = mutants(Path("thing.py"), "class Thing:\n    def big(self):\n        a = 0\n        return a, 0\n")
+    assert [mutant.line for mutant in made if mutant.change == "0  →  1  #2"] == [4]

@@ -10,17 +10,19 @@ from pathlib import Path
 
 import pytest
 
-from tests.mutation.equivalent import LISTED
+from tests.mutation.__main__ import PLACES
 from tests.mutation.operators import mutants
 from tests.mutation.typed import refused, written
 
 pytestmark = pytest.mark.long
 
+ROOT = Path(__file__).parents[2]
+
 
 def told(tmp_path: Path, *words: str) -> tuple[int, str]:
     """One run over a file of the program, by few tests."""
     command = [sys.executable, "-m", "tests.mutation", *words, "--out", str(tmp_path / "lived"), "--seed", "1"]
-    done = subprocess.run(command, cwd=LISTED.parents[2], env=os.environ, capture_output=True, text=True, check=False)
+    done = subprocess.run(command, cwd=ROOT, env=os.environ, capture_output=True, text=True, check=False)
     return done.returncode, done.stdout + done.stderr
 
 
@@ -68,3 +70,7 @@ def test_a_test_that_cannot_be_run_twice_kills_nothing(tmp_path: Path) -> None:
     )
     assert "fails without any mutant, so it judges none" in said
     assert code == 1 and re.search(r"^0 of \d+ mutants killed", said, re.MULTILINE), said
+
+
+def test_every_default_package_exists() -> None:
+    assert [place for place in PLACES if not (ROOT / "fleetrecover" / place).is_dir()] == []
