@@ -2,7 +2,7 @@
 
 `MOVED` maps each released module to the present homes of its names. A module that no longer exists is served by the finder
 below, which runs only after a normal import has failed. A module that still exists but lost a name calls `keep_old_names`.
-Functions that were merged into others have thin wrappers in `_legacy/`.
+Functions that were merged into others have thin wrappers in `_legacy/`, and `old_arguments` keeps a changed signature working.
 
 Type checkers do not see old paths, and patching an old path has no effect. Our own code never uses them.
 """
@@ -10,9 +10,17 @@ Type checkers do not see old paths, and patching an old path has no effect. Our 
 from __future__ import annotations
 
 import sys
+from functools import partial, wraps
 from importlib import import_module
 from importlib.machinery import ModuleSpec
 from types import ModuleType
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from typing import Any, TypeVar
+
+    _T = TypeVar("_T")
 
 PACKAGE = __name__.partition(".")[0]
 
@@ -32,6 +40,38 @@ def keep_old_names(module_name: str) -> None:
         raise AttributeError(f"module {module_name!r} has no attribute {name!r}")
 
     namespace["__getattr__"] = lookup
+
+
+def old_arguments(adapter: str, *, clash: tuple[int, type] | None = None) -> Callable[[_T], _T]:
+    """Make a class or function also accept the arguments that it took in the first release.
+
+    A call that does not fit the present signature goes to the function `adapter` of `_legacy/signatures.py`. If it would fit
+    but mean another parameter, `clash` gives the position (`self` is 0) and the type that mark it as an old call.
+    """
+
+    def decorate(target: Any) -> Any:
+        present = vars(target)["__init__"] if isinstance(target, type) else target
+
+        @wraps(present)
+        def either(*args: Any, **kwargs: Any) -> Any:
+            if clash is None or len(args) <= clash[0] or not isinstance(args[clash[0]], clash[1]):
+                try:
+                    return present(*args, **kwargs)
+                except TypeError as error:
+                    raised_inside = error.__traceback__ is not None and error.__traceback__.tb_next is not None
+                    if raised_inside:
+                        raise
+            bound = int(present.__code__.co_varnames[0] in ("self", "cls"))
+            adapt = getattr(import_module(f"{PACKAGE}._legacy.signatures"), adapter)
+            return adapt(partial(present, *args[:bound]), *args[bound:], **kwargs)
+
+        vars(either)["adapter"] = adapter
+        if not isinstance(target, type):
+            return either
+        type.__setattr__(target, "__init__", either)
+        return target
+
+    return decorate
 
 
 def _homes(module_name: str) -> dict[str, tuple[str, str]]:
@@ -317,11 +357,10 @@ MOVED: dict[str, dict[str, str]] = {
         "diagnosis.rules.members": "misplaced_finding",
     },
     "decide.plan": {
-        "_legacy.planners": "Maker",
+        "_legacy.planners": "Maker check_plan",
         "cluster.instances": "true_policy=original_restart_policy",
         "commands.paths": "DEFAULT_DATA",
         "planning.fingerprint": "fingerprint",
-        "planning.guards": "check_plan",
         "planning.plan": "Plan",
         "planning.planner": "made_like=definition_like make_plan",
         "planning.space": "JOIN_MARGIN",
@@ -503,6 +542,7 @@ MOVED: dict[str, dict[str, str]] = {
         "diagnosis.rules.runs": "restore_under_way",
     },
     "docker.etcd_config": {
+        "_legacy.values": "etcdctl_tls",
         "docker.spec": "host_path",
         "etcd.config": (
             "EtcdCommand EtcdConfig Flag TlsFiles client_endpoint is_true parse_cluster show_cluster variable"

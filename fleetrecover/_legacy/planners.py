@@ -6,9 +6,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from fleetrecover._compat import old_arguments
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.facts import Survey, WorkDir
+from fleetrecover.model import Fleet
+from fleetrecover.planning import guards
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.plan import Method, Plan
 from fleetrecover.planning.planner import build_plan
@@ -72,6 +75,12 @@ class Maker(Resetting, Repairing):
         )
         ctx.notes, ctx.handed_over, ctx.left_out = self.notes, self.settled, self.left_out
         return build_plan(ctx, self.diagnosis)
+
+
+@old_arguments("check_plan")
+def check_plan(fleet: Fleet, plan: Plan) -> None:
+    """Check the invariants of a plan."""
+    guards.check_plan(fleet, plan)
 
 
 @dataclass

@@ -1,9 +1,12 @@
-"""The decorator of the released `fleetrecover.frozen`."""
+"""Released helpers that build a value."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 from typing import TypeVar
+
+from fleetrecover.etcd import config as etcd_config
+from fleetrecover.etcd.config import EtcdConfig, Started, TlsFiles
 
 T = TypeVar("T")
 
@@ -11,3 +14,8 @@ T = TypeVar("T")
 def frozen(cls: type[T]) -> type[T]:
     """Make a class a frozen dataclass."""
     return dataclass(frozen=True)(cls)
+
+
+def etcdctl_tls(spec: Started, config: EtcdConfig | None = None) -> TlsFiles | None:
+    """Return the TLS files for etcdctl in a container; None without TLS."""
+    return etcd_config.etcdctl_tls(spec, config)

@@ -8,7 +8,7 @@ import shutil
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from fleetrecover._compat import keep_old_names
+from fleetrecover._compat import keep_old_names, old_arguments
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.lab import control_plane, files, host, image, kinds, layout, packages, pki, rke, system
 from fleetrecover.lab.breakable import Breakable
@@ -22,6 +22,7 @@ from fleetrecover.lab.system import run
 from fleetrecover.language import _
 
 
+@old_arguments("host_status")
 @dataclass(frozen=True)
 class HostStatus:
     """One row of `lab status`. `answers` says whether the runtime responds, and `etcd` is the state that it reports."""

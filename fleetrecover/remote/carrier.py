@@ -6,6 +6,7 @@ import os
 import threading
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import IO, Any, TypeVar
 
 from fleetrecover.commands.login_shell import LoginShell
@@ -53,13 +54,16 @@ class Carrier(ABC):
         command: Command,
         sink: IO[bytes],
         progress: Progress | None = None,
+        *,
+        size: int | None = None,
     ) -> Result:
         """Run one command and stream its standard output into `sink`; the Result's stdout is empty.
 
         `progress` is called with the bytes received so far. A command that says of itself that it prints little (`most`) saves a
-        connection.
+        connection. `size`, the expected number of bytes, decides that instead and raises `most` if necessary.
         """
-        bulk = command.most > SMALL
+        bulk = (command.most if size is None else size) > SMALL
+        command = replace(command, most=max(command.most, size or 0))
         return self._transfer(host, command, self._shells.of(host), sink=sink, progress=progress, bulk=bulk)
 
     def relay(

@@ -13,6 +13,7 @@ from typing import Any, TypeVar
 import tenacity
 
 from fleetrecover import limits
+from fleetrecover._compat import old_arguments
 from fleetrecover.commands.etcdctl import NOT_IN_SYNC, PASSING
 from fleetrecover.errors import CommandFailed, OutcomeUnknown, RemoteError, SudoHangs, TooMuch, Unreachable
 from fleetrecover.language import _, formatted
@@ -21,6 +22,7 @@ T = TypeVar("T")
 Sleep = Callable[[float], None]
 
 
+@old_arguments("policy")
 @dataclass(frozen=True)
 class Policy:
     """When to try again.
@@ -33,6 +35,12 @@ class Policy:
     tries: limits.Tries
     sleep: Sleep = time.sleep
     clock: Callable[[], float] = time.monotonic
+
+    # The first release had these in place of `tries`.
+    attempts = property(lambda self: self.tries.attempts)
+    total = property(lambda self: self.tries.total)
+    first_wait = property(lambda self: self.tries.first)
+    longest_wait = property(lambda self: self.tries.longest)
 
     def run(self, work: Callable[[], T], *, before_retry: Callable[[BaseException, float], None] | None = None) -> T:
         """Call `work` until it succeeds or the policy ends; `before_retry` receives the exception and the wait."""

@@ -27,7 +27,7 @@ import tomllib
 from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from functools import cache
+from functools import cache, reduce
 from pathlib import Path
 from typing import Any
 
@@ -547,6 +547,15 @@ def callable_as(was: str, now: str) -> bool:
     )
 
 
+def adapted_shape(module: Any, name: str) -> str:
+    """The second signature that `_compat.old_arguments` gives a name: its adapter's, without the first parameter."""
+    value = reduce(lambda owner, part: getattr(owner, part, None), name.split("."), module)
+    adapter = getattr(value.__init__ if inspect.isclass(value) else value, "adapter", None)
+    if adapter is None:
+        return ""
+    return shape(getattr(imported(f"{PACKAGE}._legacy.signatures"), adapter)).replace("(call,", "(")
+
+
 def python_breaks(_: Release, old: Dump) -> Iterator[str]:
     """Names are asked for where they were: one that is imported there, or given by the module's `__getattr__`, counts."""
     for name, offered in old.items():
@@ -556,7 +565,7 @@ def python_breaks(_: Release, old: Dump) -> Iterator[str]:
             if each not in new:
                 if "." not in each or each.partition(".")[0] in new:
                     yield f"{name}:{each} is gone{'' if module else ', with its module'}"
-            elif not callable_as(was, new[each]):
+            elif not callable_as(was, new[each]) and not callable_as(was, adapted_shape(module, each)):
                 yield f"{name}:{each} was {was}, and is {new[each] or 'not to be called'}"
 
 
