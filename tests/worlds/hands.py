@@ -45,7 +45,7 @@ class Hands(Driver):
 
     def disturb(self) -> None:
         hazard = self.world.hazard
-        if hazard is None:
+        if hazard is None or (hazard.when is not None and not hazard.when(self.world)):
             return
         hazard.after -= 1
         if hazard.after > 0:

@@ -82,6 +82,7 @@ class Life:
     story: list[str] = field(default_factory=list)
     failures: list[Failure] = field(default_factory=list)
     end: str = ""
+    typed: list[tuple[World, Answer]] = field(default_factory=list)  # each command, with a copy of the world before it
 
     def tell(self, text: str) -> None:
         self.story.append(text)
@@ -90,8 +91,9 @@ class Life:
         """Type a command, and judge what has come of it."""
         world = self.world
         before, picture, was_served, in_place = on_disks(world), world.picture(), served(world), _in_place(world)
-        world.hazard = hazard
+        copy, world.hazard = world.copy(), hazard
         answer = type_in(world, command)
+        self.typed.append((copy, answer))
         disturbed, world.hazard = hazard is not None and world.hazard is None, None
         world.settle()
         struck = f", {hazard.kind} of {hazard.host} meanwhile" if hazard is not None and disturbed else ""

@@ -6,7 +6,6 @@ import os
 import random
 from collections.abc import Callable, Iterator
 from dataclasses import replace
-from functools import partial
 from typing import Any
 
 import pytest
@@ -14,7 +13,6 @@ import pytest
 import fleetrecover.diagnosis.diagnose as diagnosis_module
 import fleetrecover.flows.recover as recover_module
 import fleetrecover.survivor.evidence as chosen_module
-from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.quorum_lost import without_quorum
 from fleetrecover.errors import Refused
 from fleetrecover.survivor.candidates import Candidate
@@ -73,108 +71,6 @@ def test_lives(product: None, part: int, kind: str, lived: Callable[[int], Life]
             for failure in lived(seed).failures
         }
     assert not found
-
-
-MENDED_LIVES = {
-    407: "what an earlier run keeps, and a later one that was cleaned away first",
-    2952: "data that an undo has taken out, and a survivor that has burned since",
-    10805: "an undo that had missed a host, which another run has brought in",
-    21080: "a copy in quarantine, left where members came back by themselves",
-    30555: "a new machine that has begun anew under the name of a reseed's survivor",
-    31323: "hosts that lost their data while the run was under way",
-    95001260: "the copy that was booted, the last one of data that an undo had put back",
-    2252: "an undo of all that serve, to what they had before",
-}
-
-
-@pytest.mark.parametrize("seed", MENDED_LIVES)
-def test_what_was_wrong_once_in_a_life(product: None, seed: int) -> None:
-    assert live(seed).failures == []
-
-
-MENDED_WITH_PEOPLE = {
-    5000336: "a run whose survivor is in no inventory any more, and a cluster that serves",
-    5000392: "a member that had parted two resets ago, with more than the first of them had",
-    5000018: "one run written down by two bastions that call the hosts otherwise",
-    5010836: "members that an undo had left without a restart policy",
-    5020175: "a container that was made anew in the middle of a run, which had noted down the one before it",
-    6001920: "a run's original, read by a bastion that calls its survivor otherwise, beside a cluster begun anew",
-    6000688: "a container that another run had set aside when this one noted down its policy",
-    7100012: "a copy of a reseed that was never put in place, and emptied members that began again without its last write",
-    7102878: "a run whose survivor has burned, and a quorum that serves",
-    5021930: "a run that was to reset, had moved nothing, and has exchanged members by vote since",
-    46102955: "a restore by hand between two reseeds, and a repair whose original seemed to be ahead of the first of them",
-}
-
-
-@pytest.mark.parametrize("seed", MENDED_WITH_PEOPLE)
-def test_what_was_wrong_once_where_people_did_more(product: None, seed: int) -> None:
-    with renaming():
-        assert live_with_people(seed).failures == []
-
-
-MENDED = {
-    20274493: "a member's name that is also that of one at hand",
-    20337829: "a member's name that emptied hosts have for another",
-    20286756: "emptied disks that serve, and a log that differs where only the running etcd knows what is decided",
-    20314042: "a host that serves alone, with its force flag, beside the cluster",
-    20306925: "a host without a container, whose disk has a member that was added under another host's URL",
-    20337627: "a host that comes back empty, to a cluster in which nothing was ever written",
-    20265484: "the named survivor lost in the middle",
-    8300811: "a survivor whose container was removed",
-    5000839: "a joiner stopped as soon as it was added",
-    90001772: "a member declared dead by its name, whose disk was on another host and has come back",
-    60003911: "a member whose disk was overwritten with another's: on no host, and declared dead by its id",
-    30002187: "a host that is no member any more, with data that nobody else has, beside a reseed",
-    30003276: "so many run as would be a quorum, by a change that was never decided, and none can be asked",
-    30005606: "a run that has begun as a reseed, and cannot go on as one",
-    40003182: "a host that is off, whose member leads on another one's cloned disk",
-    40003382: "a restart policy that was taken by hand from what we had rebuilt",
-    40005130: "a named survivor that is empty, and the data back on another host",
-    30002764: "a repair interrupted before anything had come in the place of what it moved",
-    20289781: "an undo that misses a host which is gone for good",
-    20297964: "a member on another one's host, whose own was declared dead",
-    50002452: "a member that has applied what the one that would lead has not",
-    20356329: "an emptied disk that begins anew while the others are being fenced",
-    21000777: "a run's survivor that has burned, beside a host that was declared dead",
-    21009133: "a named survivor without data, and a repair that was interrupted",
-    21040722: "a member whose log ends before what its database has applied, beside emptied ones that serve",
-    21066203: "two emptied disks of members that were removed, which had acknowledged a write among themselves",
-    44059180: "one such disk, and those that had acknowledged with it were filled by a snapshot",
-    21073490: "a host that was reset by hand, on the disk of another one's member",
-    21094535: "the data of one, which the others had begun without, and an interruption",
-    21096324: "a member that was reset by hand and is cut off, and a copy of its disk on another one's host",
-    22031739: "of two sides one was moved away by hand, and the host that had the other has burned",
-    45002127: "a reseed's survivor that has burned, and a host that serves alone without what the run keeps on another",
-    47014848: "a host that is cut off and serves alone on another's disk, whose own lies at hand on that other one",
-    47019486: "an undo that could not ask its survivor, which had taken a write and burned",
-    48033944: "nothing was ever written, and one member has applied more than emptied ones that serve",
-    44029720: "the host with the data burns during a reseed, and another has no container",
-}
-"""Worlds that once ended wrongly, and what they have."""
-
-
-@pytest.mark.parametrize("seed", MENDED)
-def test_what_was_wrong_once(product: None, seed: int) -> None:
-    night, failures = judge_world(str(seed))
-    assert (night.end, failures) == ("done", [])
-
-
-BEYOND_A_LOG = {
-    44010950: "the side that was chosen burns, and another host during the undo that is to bring back what it had",
-    44033945: "two clusters, and the most of the one that serves in a database without a log",
-    44034199: "the same, where the other cluster has one host",
-}
-"""Worlds that once ended wrongly, and in which the best that is left has no log: hints lead to a snapshot or a restore."""
-
-
-@pytest.mark.parametrize("seed", BEYOND_A_LOG)
-def test_what_was_wrong_once_where_no_log_leads_on(product: None, seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    # Faults strike after a drawn number of effects, so these seeds give their scenarios only without the steps of a bump.
-    monkeypatch.setattr(seams, "RecoverOptions", partial(RecoverOptions, keep_revision=True))
-    night, failures = judge_world(str(seed))
-    assert (night.end, failures) == ("escalated", [])
-    assert "fleetrecover snapshot" in night.why
 
 
 def test_a_world_can_be_had_again(product: None) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import copy
 import random
-from collections.abc import Hashable
+from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
 
 from fleetrecover.facts import Survey
@@ -21,12 +21,13 @@ FIRST_LATER_WRITE = 10_000
 class Hazard:
     """What will disturb the next command: after so many effects, "interrupt", "fail", or "power" or "burn" of a host by name.
 
-    Who burns is gone for good, with its disk.
+    A host that burns is gone for good, with its disk. With `when`, only effects that leave such a state are counted.
     """
 
     after: int
     kind: str
     host: str = ""
+    when: Callable[[World], object] | None = None
 
 
 class World(Etcds):
