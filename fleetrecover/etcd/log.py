@@ -10,6 +10,7 @@ from bisect import bisect_right
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from fleetrecover._compat import old_arguments
 from fleetrecover.etcd.membership import ConfChange, Configuration, ConfState, VoterChange, hex_id
 from fleetrecover.language import _
 
@@ -115,6 +116,7 @@ class V2Left:
     kept: bool = False
 
 
+@old_arguments("log", clash=(18, frozenset))
 @dataclass(frozen=True)
 class Log:
     """The facts read from one member's WAL.

@@ -56,6 +56,15 @@ def test_what_a_release_offered_is_still_offered(checkout: surface.Release, rele
     assert not repaired, "\n".join([f"remove these from {release}.accepted.txt:", *repaired])
 
 
+@pytest.mark.parametrize("release", RELEASES)
+def test_no_break_of_an_exported_name_is_accepted(release: str) -> None:
+    """A name that a package exports counts in its submodules too, and a class with all its members."""
+    rows = [line.split() for line in (HERE / f"{release}.exported.txt").read_text().splitlines()]
+    exported = "|".join(rf"{re.escape(module)}(\.[\w.]+)?:({'|'.join(names)})\b" for module, *names in rows)
+    assert accepted(release, "python-documented") == []
+    assert [line for line in accepted(release, "python-other") if re.match(exported, line.split()[1])] == []
+
+
 @pytest.mark.parametrize(
     ("release", "case"),
     [

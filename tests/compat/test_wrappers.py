@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import io
 import threading
-from dataclasses import replace
+from dataclasses import fields, replace
 from importlib import import_module
 from types import SimpleNamespace
 
@@ -16,6 +16,7 @@ from fleetrecover.commands.base import Probe
 from fleetrecover.commands.restore import RestoredIdentity, RestoreTool
 from fleetrecover.errors import CommandFailed, FleetRecoverError, Refused, StoppedPartWay
 from fleetrecover.etcd.membership import Member
+from fleetrecover.etcd.wal import Log
 from fleetrecover.lab import HostStatus
 from fleetrecover.limits import Tries
 from fleetrecover.model import Command, Result
@@ -67,6 +68,13 @@ def test_a_type_error_inside_a_call_is_not_taken_for_an_old_signature():
 def test_a_probe_takes_its_parser_as_parse():
     probe = Probe(Command("count", "echo 3"), parse=lambda result: int(result.text))
     assert probe.parse(Result(probe.command, 0, b"3", b"")) == 3
+
+
+def test_the_type_of_a_logs_eighteenth_argument_tells_the_releases_apart():
+    first = [getattr(log(1, [(3, 60)], commit=60), each.name) for each in fields(Log)[:17]]
+    old, new = Log(*first, frozenset({1, 2})), Log(*first, 5)
+    assert old == Log(*first, voters_before=frozenset({1, 2}))
+    assert (old.writes, new.writes, new.voters_before) == (None, 5, None)
 
 
 @pytest.mark.parametrize("dockerd", [True, False])
