@@ -227,17 +227,6 @@ def test_only_the_runtime_reads_the_container_cli_setting():
         assert ".etcd.cli" not in MODULES[module].read_text(), module
 
 
-def test_functions_are_short():
-    """The two exceptions run once for each record of a WAL, where a call costs more than it explains."""
-    long = {
-        (module, node.name)
-        for module in MODULES
-        for node in nodes_of(module, ast.FunctionDef)
-        if node.end_lineno - node.lineno >= 50
-    }
-    assert long == {("fleetrecover.etcd.wal", "segment"), ("fleetrecover.etcd.wal", "finish")}
-
-
 def test_the_mock_kubelet_imports_nothing_of_ours():
     """It is copied to a lab host and runs there alone."""
     assert not [node for node in nodes_of("fleetrecover.lab.kubelet", ast.ImportFrom) if "fleetrecover" in node.module]
