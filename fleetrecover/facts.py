@@ -320,6 +320,7 @@ class RunManifest:
     bump: int | None = None
     loss_start: int | None = None
     loss_end: int | None = None
+    unverified: bool = field(default=False, kw_only=True)  # the survivor has a `database_doubt`
 
     def chose(self, name: str) -> bool:
         """Return whether the host that stores this manifest is the survivor, even if it was since renamed to `name`."""
@@ -569,6 +570,7 @@ class DataCheck:
     `damage` completes "NODE's …", and `panic` is etcd's own last error. `rejected` says why each other database does not fit
     its WAL. `last_resort` is what `--accept-damage` would lose. `failure` says why the files could not be read for the check.
     `lost_keys` has the name and the `Effect` of each key that the WAL shows to be lost; only a pair in use has them.
+    `unverified` says why a database that passed the check may still lack writes.
     """
 
     damage: str = ""
@@ -577,6 +579,7 @@ class DataCheck:
     last_resort: str = ""
     failure: str = ""
     lost_keys: tuple[tuple[str, str], ...] = field(default=(), repr=False)
+    unverified: str = ""
 
 
 @dataclass(frozen=True)
@@ -630,6 +633,13 @@ class NodeFacts:
     def damage(self) -> str:
         """The damage that keeps etcd from starting on the files in place, or makes it serve less than it acknowledged."""
         return self.check.damage if self.check is not None else ""
+
+    @property
+    def database_doubt(self) -> str:
+        """Why the database that a recovery would use may lack writes that it has applied; empty if it is verified."""
+        if self.pair is not None:
+            return self.pair.base.doubt
+        return self.check.unverified if self.check is not None else ""
 
     @property
     def name(self) -> str:

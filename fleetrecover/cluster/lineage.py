@@ -64,6 +64,9 @@ def ahead_of_serving(survey: Survey, run: str, *, originals_only: bool = False) 
             best = BackupLead(
                 found.revisions, found.entries, _("{subject} on {hosts}", subject=data.part, hosts=node.name)
             )
+    # Revisions show no key that a database lost, and only the backups' WALs would have it.
+    if any(manifest.unverified for manifest in run_of(survey, run).manifests) and backups_of(survey, run):
+        unknown.append(_("run {run} recovered from a database that could not be verified", run=run))
     return replace(best, unknown=tuple(unknown))
 
 

@@ -506,6 +506,7 @@ def parse_pin(text: str) -> RunManifest:
             dead=tuple(str(name) for name in value.get("dead", [])),
             tool=str(value.get("tool", "")),
             meant=tuple((str(word), str(member)) for word, member in value.get("meant", [])),
+            unverified=value.get("unverified") is True,
             names_only=value.get("names_only") is True,
             method=RESEED if value.get("method") == RESEED else RESET,
             restored=_restored(value.get("restored")),

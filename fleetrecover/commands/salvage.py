@@ -44,6 +44,8 @@ sub leaf {
     if (not defined $name) {
       die unless $flags & 1 and $value_size >= 16;
       push @buckets, [$key, substr $$page, $middle, $value_size];
+    } elsif ($name eq "lease") {
+      die unless $key_size == 8;
     } elsif ($name eq "key") {
       my ($m, $mark, $s) = unpack "Q> a Q>", $key;
       die unless $mark eq "_" and ($key_size == 17 or $key_size == 18);

@@ -551,6 +551,15 @@ def writes_plan(source: str, first: bytes = b"", last: bytes = b"\xff") -> Plan[
     }
 
 
+def buckets_plan(*names: bytes) -> Plan[dict[bytes, dict[bytes, bytes]]]:
+    """Plan a read of these small buckets. One that does not exist is empty."""
+    tree = _Tree((yield from _metas("db")), "db")
+    root = yield from tree.contents(_Bucket(tree.meta.root))
+    there = {name: tree.bucket(value) for __, name, value in root if name in names}
+    found = dict(zip(there, (yield from together([tree.contents(each) for each in there.values()])), strict=True))
+    return {name: {key: value for __, key, value in found.get(name, ())} for name in names}
+
+
 def read_meta(read: ReadPages, source: str = "db") -> MetaPage:
     """Read the current meta page. Raises FormatError if neither is valid."""
     return drive(_metas(source), read)

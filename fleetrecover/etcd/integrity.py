@@ -1,8 +1,9 @@
 """Check every page of a bbolt database, and find other trees in a damaged file. The format is described in `bbolt.py`.
 
 bbolt has no checksums on its pages, and a stale page can be a valid smaller subtree, on which etcd starts without a warning.
-So the check goes beyond the structure: above the compaction no revision may be missing. `requests.skipped_write` checks the
-last revision against the WAL. Changed bytes inside a value, and a stale leaf below the compaction, can pass both checks.
+So the check goes beyond the structure: above the compaction no revision may be missing. `requests.skipped_write` compares the
+last writes with the WAL, and `commits` the last transaction with the one before. Changed bytes inside a value, and a leaf below
+the compaction that an earlier transaction lost, can pass all of these.
 
 Memory is one bit for each page, plus the state of the keys that the caller asks for.
 `commands.salvage.intact_rows` applies the same rules on a host, so a new rule belongs in both.
@@ -20,6 +21,7 @@ from itertools import pairwise
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, protobuf
 from fleetrecover.etcd.bbolt import BRANCH, BUCKET_LEAF, LEAF, DbFacts, MetaPage, Ranges, ReadPages
+from fleetrecover.etcd.bump import _leaf_page
 from fleetrecover.etcd.protobuf import BYTES, VARINT
 from fleetrecover.language import _
 
@@ -32,6 +34,7 @@ ROOTS = 8
 """How many of the root pages that a scan finds are tried, newest first. Older trees have been overwritten."""
 MAX_DROPPED = 256
 """How many destroyed pages may be cut out of a tree."""
+FOREIGN_PAGE = _("a page holds the keys of another bucket")
 
 
 @dataclass(frozen=True)
@@ -51,6 +54,7 @@ class KeyVersion:
     value: bytes | None = field(repr=False)
     created: int = 0
     version: int = 0
+    lease: int = 0
 
 
 @dataclass(frozen=True)
@@ -84,15 +88,16 @@ def patched(read: ReadPages, patches: Sequence[PagePatch]) -> ReadPages:
     """Return a reader that sees the file as it will be once the patches are written."""
     changes = [(patch.offset, bytes.fromhex(patch.data)) for patch in patches]
 
-    def apply(offset: int, data: bytes) -> bytes:
+    def apply(offset: int, size: int, data: bytes) -> bytes:
         for at, new in changes:
-            first, end = max(at, offset), min(at + len(new), offset + len(data))
+            first, end = max(at, offset), min(at + len(new), offset + size)
             if first < end:
-                data = data[: first - offset] + new[first - at : end - at] + data[end - offset :]
+                before = data[: first - offset].ljust(first - offset, b"\0")  # a patch may extend the file
+                data = before + new[first - at : end - at] + data[end - offset :]
         return data
 
     def read_patched(ranges: Ranges) -> list[bytes]:
-        return [apply(offset, data) for (offset, _), data in zip(ranges, read(ranges), strict=True)]
+        return [apply(offset, size, data) for (offset, size), data in zip(ranges, read(ranges), strict=True)]
 
     return read_patched if changes else read
 
@@ -110,13 +115,18 @@ def walk(read: ReadPages, db: DbFacts, wanted: Set[bytes] = frozenset(), *, prun
     for flags, name, value in buckets:
         if not flags & BUCKET_LEAF or len(value) < 16:
             raise FormatError(_("the root page holds a key that is no bucket"), source="db")
-        visit = rows.add if name == b"key" else lambda __: None
+        visit = rows.add if name == b"key" else _leases if name == b"lease" else lambda __: None
         root = int.from_bytes(value[:8], "little")
         if root:
             walker.bucket(root, visit, prune=prune and name == b"key")
         else:
             visit(_leaf(value[16:], _("an inline bucket")))
     return replace(rows.tree(), dropped=tuple(walker.dropped), patches=tuple(walker.patches))
+
+
+def _leases(rows: list[_Element]) -> None:
+    if any(len(key) != 8 for _flags, key, _value in rows):
+        raise FormatError(FOREIGN_PAGE, source="db")
 
 
 def gapless_above(db: DbFacts) -> int:
@@ -277,10 +287,8 @@ class _Rows:
                 self.last_put = row
                 if self.gaps and self.gaps[-1].after is None:
                     self.gaps[-1] = replace(self.gaps[-1], after=_version(row))
-            if self.wanted and value[:1] == b"\x0a":
-                size, start = protobuf.read_varint(value, 1, len(value), source="db")
-                if (key := value[start : start + size]) in self.wanted:
-                    self.keys[key] = row
+            if self.wanted and (key := _key_of(value)) in self.wanted:
+                self.keys[key] = row
 
     def tree(self) -> Tree:
         last, last_put = (_version(row) if row else None for row in (self.last, self.last_put))
@@ -304,10 +312,33 @@ class _Rows:
 def _version(row: _Element) -> KeyVersion:
     """Parse mvccpb.KeyValue {1 key, 2 create revision, 3 mod revision, 4 version, 5 value, 6 lease}."""
     _, revision, value = row
-    found = protobuf.message(value, {1: BYTES, 2: VARINT, 4: VARINT, 5: BYTES}, source="db")
+    found = protobuf.message(value, {1: BYTES, 2: VARINT, 4: VARINT, 5: BYTES, 6: VARINT}, source="db")
     content = protobuf.content(found, 5) if len(revision) == 17 else None
     main = int.from_bytes(revision[:8], "big")
-    return KeyVersion(protobuf.content(found, 1), main, content, protobuf.number(found, 2), protobuf.number(found, 4))
+    return KeyVersion(protobuf.content(found, 1), main, content, *(protobuf.number(found, each) for each in (2, 4, 6)))
+
+
+def content_at(read: ReadPages, revision: int) -> int:
+    """Return a hash of the keys at `revision` that is comparable within this process. Raises FormatError.
+
+    Unlike etcd's `hashkv`, it does not depend on how far a compaction has come. Memory is two numbers for each key.
+    """
+    newest: dict[int, int] = {}
+    for name, rows in bbolt.walk_buckets(read):
+        for position, value in rows if name == b"key" else ():
+            if int.from_bytes(position[:8], "big") > revision:
+                break
+            if key := _key_of(value):
+                newest[hash(key)] = hash(value) if len(position) == 17 else 0
+    return sum(newest.values())
+
+
+def _key_of(value: bytes) -> bytes:
+    """Return the key of a row; empty for the one that `etcdutl --bump-revision` adds."""
+    if value[:1] != b"\x0a":
+        return b""
+    size, start = protobuf.read_varint(value, 1, len(value), source="db")
+    return value[start : start + size]
 
 
 # --- other trees in the same file ---
@@ -334,6 +365,28 @@ def scanned_roots(read: ReadPages, size: int) -> list[tuple[PagePatch, ...]]:
                     yield bbolt.read_facts(trial, attempts=1).consistent_index, page_id
 
     return [_meta_patches(MetaPage(page_size, root, pages, 2)) for _, root in heapq.nlargest(ROOTS, roots())]
+
+
+def with_buckets(read: ReadPages, buckets: Mapping[bytes, Mapping[bytes, bytes]]) -> tuple[PagePatch, ...]:
+    """Return the patches that give these small buckets a new content, each on a new page. Raises FormatError."""
+    meta = bbolt.read_meta(read)
+    tree, patches, end = bbolt._Tree(meta, "db"), [], meta.high_water
+    for leaf in tree.leaves(read, bbolt._Bucket(meta.root)):
+        for position, (_flags, name, _value) in enumerate(tree.pairs(leaf)):
+            if name in buckets:
+                element, page = 16 + 16 * position, _leaf_page(end, buckets[name])
+                if len(page) > meta.page_size:
+                    raise FormatError(_("a bucket is larger than one page"), source="db")
+                pointer = leaf.offset + element + _LEAF.unpack_from(leaf.data, element)[1] + len(name)
+                patches.append(PagePatch(pointer, end.to_bytes(8, "little").hex()))
+                patches.append(PagePatch(end * meta.page_size, page.ljust(meta.page_size, b"\0").hex()))
+                end += 1
+    return (*patches, *_meta_patches(replace(meta, high_water=end)))
+
+
+def extension(size: int) -> PagePatch:
+    """Return the patch that makes a shorter file `size` bytes long."""
+    return PagePatch(size - 1, "00")
 
 
 def _metas(read: ReadPages) -> list[MetaPage]:

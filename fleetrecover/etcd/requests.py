@@ -1,9 +1,11 @@
 """The client requests in the WAL, and whether a database holds the last ones that it claims to have applied.
 
 Formats (api/etcdserverpb/raft_internal.proto and rpc.proto, v3.5.16): InternalRaftRequest {4 put, 5 delete range, 6 txn,
-9 lease revoke, 10 alarm, 1011 auth disable}; PutRequest {1 key, 2 value, 3 lease, 5 ignore value, 6 ignore lease};
-DeleteRangeRequest {1 key, 2 range end}; TxnRequest {1 compare, 2 success, 3 failure}; RequestOp {1 range, 2 put, 3 delete
-range, 4 txn}; Compare {1 result, 2 target, 3 key, 4 version, 5 create revision, 6 mod revision, 64 range end}.
+8 lease grant {1 TTL, 2 id}, 9 lease revoke {1 id}, 10 alarm {1 action, 3 kind}, 100 header {2 user, 3 auth revision}, 1011 auth
+disable}; PutRequest {1 key, 2 value, 3 lease, 5 ignore value, 6 ignore lease}; DeleteRangeRequest {1 key, 2 range end};
+TxnRequest {1 compare, 2 success, 3 failure}; RequestOp {1 range, 2 put, 3 delete range, 4 txn}; Compare {1 result, 2 target,
+3 key, 4 version, 5 create revision, 6 mod revision, 64 range end}. In api/authpb: User {3 role}, Role {2 permission {1 type,
+2 key, 3 range end}}.
 
 The WAL holds requests, not their results. A request counts as missing only if it would certainly have changed the database.
 """
@@ -17,37 +19,54 @@ from functools import cached_property
 from itertools import takewhile
 
 from fleetrecover.errors import FormatError
-from fleetrecover.etcd import protobuf
-from fleetrecover.etcd.bbolt import DbFacts
+from fleetrecover.etcd import bbolt, protobuf
+from fleetrecover.etcd.bbolt import DbFacts, ReadPages
 from fleetrecover.etcd.crc import crc32c
-from fleetrecover.etcd.entries import ENTRY_NORMAL, parse_entry
+from fleetrecover.etcd.entries import ENTRY_CONF_CHANGE, ENTRY_NORMAL, parse_entry
 from fleetrecover.etcd.frames import ENTRY, FRAME, parse_head, span_of
 from fleetrecover.etcd.integrity import Gap, KeyVersion, Tree
 from fleetrecover.etcd.log import Log
+from fleetrecover.etcd.membership import Member, conf_change
 from fleetrecover.etcd.protobuf import BYTES, VARINT
 from fleetrecover.language import _
 
 _MAX_NESTING = 16
+_MAX_TTL = 9_000_000_000
+_ACTIVATE, _READ_WRITE = 1, 2
+
+_Span = tuple[bytes, bytes]
+"""A key and a range end as etcd takes them: no end for one key, a zero byte for no limit."""
+
+
+def _within(key: bytes, span: _Span) -> bool:
+    first, end = span
+    return key == first if not end else first <= key and (end == b"\0" or key < end)
 
 
 @dataclass(frozen=True)
 class _Operation:
-    """A put with the CRC of its value, or a deletion (`digest` None). `key` is None where any key may be deleted."""
+    """A put with the CRC of its value, or a deletion (`digest` None).
+
+    Without a `key` it deletes the keys in `span`, or else those of `lease`.
+    """
 
     key: bytes | None
     digest: int | None
     keeps_value: bool = False
+    lease: int = 0
+    span: _Span | None = None
 
     def made(self, row: KeyVersion) -> bool:
         if row.value is None:
-            return self.digest is None and self.key in (None, row.key)
+            return self.digest is None and (_within(row.key, self.span) if self.span else self.key in (None, row.key))
         return (
             self.key == row.key and self.digest is not None and (self.keeps_value or self.digest == crc32c(row.value))
         )
 
     def changes(self, keys: Mapping[bytes, KeyVersion]) -> bool:
         if self.key is None:
-            return False
+            live = (row for row in keys.values() if row.value is not None)
+            return any(_within(row.key, self.span) if self.span else row.lease == self.lease != 0 for row in live)
         row = keys.get(self.key)
         return self.digest != (crc32c(row.value) if row is not None and row.value is not None else None)
 
@@ -56,8 +75,9 @@ class _Operation:
 class Request:
     """One entry, as a transaction. Each of `conditions` is (key, target, expected number).
 
-    `predictable` is False where the request may fail or take a branch for reasons that the keys do not show. `barrier` marks
-    an entry before which writes may have been rejected (an alarm, authentication) or cut from the WAL (a forced reset).
+    `predictable` is False where the request may fail or take a branch for reasons that the database does not show. `barrier`
+    marks an entry before which writes may have been cut from the WAL (a forced reset) or denied (`ends_auth`). `grants` is the
+    id of a new lease, `alarm` is (action, kind), and `user` is (name, revision of the permissions).
     """
 
     index: int
@@ -66,12 +86,27 @@ class Request:
     failure: list[_Operation] = field(default_factory=list)
     predictable: bool = True
     barrier: bool = False
+    reads: list[_Span] = field(default_factory=list)
+    grants: int = 0
+    alarm: tuple[int, str] | None = None
+    user: tuple[bytes, int] = (b"", 0)
+    ends_auth: bool = False
+
+    @property
+    def operations(self) -> tuple[_Operation, ...]:
+        """The writes of both branches."""
+        return (*self.success, *self.failure)
 
     @property
     def keys(self) -> set[bytes]:
         """The keys whose state decides what the request does."""
-        written = {each.key for each in (*self.success, *self.failure) if each.key is not None}
+        written = {each.key for each in self.operations if each.key is not None}
         return written | {key for key, _, _ in self.conditions}
+
+    @property
+    def revokes(self) -> int:
+        """The id of the lease that it ends, or 0."""
+        return next((each.lease for each in self.success if each.key is None), 0)
 
     @cached_property
     def writes(self) -> dict[bytes, _Operation]:
@@ -80,10 +115,10 @@ class Request:
 
     def made(self, row: KeyVersion) -> bool:
         """Return whether the request may have written that row."""
-        return any(each.made(row) for each in (*self.success, *self.failure))
+        return any(each.made(row) for each in self.operations)
 
     def changes(self, keys: Mapping[bytes, KeyVersion]) -> bool:
-        """Return whether the request certainly changes a database with these keys."""
+        """Return whether the request certainly changes a database with these keys, unless etcd rejects it."""
         holds = all(_numbers(keys.get(key))[target] == expected for key, target, expected in self.conditions)
         return self.predictable and any(each.changes(keys) for each in (self.success if holds else self.failure))
 
@@ -93,22 +128,152 @@ def _numbers(row: KeyVersion | None) -> tuple[int, int, int]:
     return (0, 0, 0) if row is None or row.value is None else (row.version, row.created, row.revision)
 
 
+@dataclass(frozen=True)
+class Grants:
+    """The leases and permissions in a database. `spans` has what each user may read and write; None for every key."""
+
+    leases: frozenset[int] = frozenset()
+    revision: int = 0
+    spans: Mapping[bytes, Sequence[_Span] | None] = field(default_factory=dict)
+
+    def permit(self, request: Request) -> bool:
+        """Return whether the request certainly passed authentication."""
+        user, revision = request.user
+        if revision != self.revision or user not in self.spans:
+            return False
+        spans = self.spans[user]
+        # A range or a lease touches keys that the request does not name.
+        named = all(each.key and not each.lease for each in request.operations) and not any(
+            e for __, e in request.reads
+        )
+        keys = (*request.keys, *(key for key, __ in request.reads))
+        return spans is None or (named and all(any(_within(key, span) for span in spans) for key in keys))
+
+
+def read_grants(read: ReadPages) -> Grants:
+    """Read a database's leases, users and roles. Raises FormatError."""
+    found = bbolt.drive(bbolt.buckets_plan(b"lease", b"auth", b"authUsers", b"authRoles"), read)
+
+    def repeated(message: bytes, number: int) -> list[bytes]:
+        return [part.data for part in protobuf.fields(message, source="db") if part.number == number]
+
+    def spans(roles: Sequence[bytes]) -> list[_Span] | None:
+        given = (each for role in roles for each in repeated(found[b"authRoles"].get(role, b""), 2))
+        parsed = (protobuf.message(each, {1: VARINT, 2: BYTES, 3: BYTES}, source="db") for each in given)
+        full = (each for each in parsed if protobuf.number(each, 1) == _READ_WRITE)
+        return None if b"root" in roles else [(protobuf.content(each, 2), protobuf.content(each, 3)) for each in full]
+
+    return Grants(
+        frozenset(int.from_bytes(key, "big") for key in found[b"lease"]),
+        int.from_bytes(found[b"auth"].get(b"authRevision", b""), "big"),
+        {name: spans(repeated(user, 3)) for name, user in found[b"authUsers"].items()},
+    )
+
+
+def since_last_write(requests: Iterable[Request], tree: Tree, more: int = 0) -> list[Request]:
+    """Return the `requests`, newest first, back to the one that made the database's last row, and `more` before that one."""
+    found: list[Request] = []
+    left = None
+    for request in takewhile(lambda each: not each.barrier, requests):
+        found.append(request)
+        if left is None and tree.last is not None and request.made(tree.last):
+            left = more
+        if left is not None and (left := left - 1) < 0:
+            break
+    return found
+
+
 def skipped_write(
-    requests: Iterable[Request], db: DbFacts, tree: Tree, rows_of: Callable[[Set[bytes]], Mapping[bytes, KeyVersion]]
+    requests: Iterable[Request],
+    db: DbFacts,
+    tree: Tree,
+    rows_of: Callable[[Set[bytes]], Mapping[bytes, KeyVersion]],
+    *,
+    ahead: Sequence[Request] = (),
+    grants: Grants | None = None,
 ) -> int:
     """Return the index of a write that the database lacks, or 0. `requests` go back from its consistent index.
 
-    `rows_of` returns the newest row of each key. That takes another walk, which is needed only if requests follow the one
-    that made the last revision.
+    A key that no later request may have changed was then as it is now, so a request that would change it was not applied.
+    `rows_of` returns the newest row of each key. `ahead` are the requests after the consistent index: before 3.5 the
+    database may already have their leases, alarms and users.
     """
-    last, compacted = tree.last, max(db.compact_revision, db.scheduled_compact_revision)
-    if db.auth_enabled or db.alarms or (last.revision if last else 1) <= compacted:
+    window, grants = list(takewhile(lambda each: not each.barrier, requests)), grants or Grants()
+    if any(each.ends_auth for each in ahead):
         return 0
-    # Every request after the one that made the last revision ran against the keys as they are now.
-    later = list(takewhile(lambda request: not request.barrier and not (last and request.made(last)), requests))
-    wanted = {key for request in later for key in request.keys}
-    rows = rows_of(wanted) if wanted else {}
-    return next((request.index for request in later if request.changes(rows)), 0)
+    wanted = {key for request in window for key in request.keys}
+    rows = dict(rows_of(wanted)) if wanted or any(each.operations for each in window) else {}
+    absent = {key for key in wanted if not _numbers(rows.get(key))[0]}
+    changed: set[bytes] = set()
+    leases, revoked = set(grants.leases) - {each.grants for each in ahead}, set[int]()
+    for request, unblocked in _without_alarm(window, ahead, db, tree):
+        made = {key for key in request.keys - absent - changed if request.made(rows[key])}
+        for each in request.operations:
+            if each.span is not None:
+                made |= {key for key in absent - changed if _within(key, each.span)}
+            elif each.key in absent and (each.digest is None or each.lease in revoked):
+                made.add(each.key)
+        # A key that is absent now may have had any lease that has ended since.
+        unknown = changed | {key for key, __, __ in request.conditions if key in absent} if revoked else changed
+        accepted = unblocked and (not db.auth_enabled or grants.permit(request))
+        accepted = accepted and all(each.lease in leases for each in request.operations if each.key and each.lease)
+        if accepted and not made and unknown.isdisjoint(request.keys) and request.changes(rows):
+            return request.index
+        changed |= made
+        for key in made:
+            rows.pop(key, None)
+        leases.discard(request.grants)
+        revoked |= {request.revokes} - {0}
+    return 0
+
+
+def _without_alarm(
+    window: Sequence[Request], ahead: Sequence[Request], db: DbFacts, tree: Tree
+) -> Iterator[tuple[Request, bool]]:
+    """Yield the requests whose alarms are known, each with whether no alarm rejected it. There was none at the last put."""
+    put = next((each.index for each in window if tree.last_put is not None and each.made(tree.last_put)), 0)
+    since = {each.index: each.alarm for each in (*ahead, *window) if each.alarm and each.index > put}
+    kinds = {each.kind for each in db.alarms} | {kind for __, kind in since.values()}
+    raised = min(since) if put and since and since[min(since)][0] == _ACTIVATE else 0
+    for request in takewhile(lambda each: not (each.alarm and each.index < put), window):
+        clear = not kinds or request.index < raised or (not db.alarms and request.index > max(since))
+        yield request, clear or (kinds == {"NOSPACE"} and all(each.digest is None for each in request.operations))
+
+
+def unrequested(rows: Iterable[KeyVersion], requests: Iterable[Request], after: int) -> tuple[list[KeyVersion], bool]:
+    """Return the puts among `rows` that none of the `requests` made, and whether those go back to the index `after`."""
+    left: dict[bytes, list[KeyVersion]] = {}
+    for row in (each for each in rows if each.value is not None):
+        left.setdefault(row.key, []).append(row)
+    reached = False
+    for request in takewhile(lambda each: not (each.barrier and each.index > after), requests if left else ()):
+        reached = request.index <= after + 1
+        leases = {each.lease for each in request.operations if request.predictable}
+        for key in request.keys & left.keys():
+            left[key] = [row for row in left[key] if not (request.made(row) and row.lease in (leases or {row.lease}))]
+            if not left[key]:
+                del left[key]
+        if not left:
+            break
+    return [row for each in left.values() for row in each], reached
+
+
+def lost_lease(before: Set[int], since: Sequence[Request], db: DbFacts, grants: Grants) -> int:
+    """Return the id of a lease that the database lacks, or 0. It had the leases `before`, and `since` are all later requests."""
+    rejects = bool(db.alarms) or db.auth_enabled or any(each.alarm or each.barrier for each in since)
+    granted = {each.grants for each in since if each.index <= db.consistent_index and not rejects}
+    unsure = {each.revokes for each in since} | {each.grants for each in since if each.index > db.consistent_index}
+    return min({*before, *granted} - unsure - grants.leases - {0}, default=0)
+
+
+def first_members(name: str, data: bytes, count: int) -> list[Member]:
+    """Return the members that the first `count` entries add. `data` is the start of the first segment. Raises FormatError."""
+    changes = (
+        conf_change(data[start:end], index=index, term=term, source=name)
+        for kind, term, index, start, end in entries_in(name, data)
+        if kind == ENTRY_CONF_CHANGE and index <= count
+    )
+    return [change.member for change in changes if change.member is not None]
 
 
 @dataclass(frozen=True)
@@ -217,11 +382,22 @@ def _request(index: int, payload: bytes) -> Request:
             elif part.number == 6:
                 request.success, request.failure = _transaction(request, part.data, 0)
             elif part.number == 9:
-                request.success.append(_Operation(None, None))
-            request.barrier |= part.number == 1011 or (part.number == 10 and bool(part.data))
+                request.success.append(_Operation(None, None, lease=_number(part.data, 1)))
+            elif part.number == 8 and _number(part.data, 1) <= _MAX_TTL:
+                request.grants = _number(part.data, 2)
+            elif part.number == 10 and (action := _number(part.data, 1)):
+                request.alarm = action, bbolt.ALARMS.get(_number(part.data, 3), "")
+            elif part.number == 100:
+                request.user = protobuf.content(protobuf.message(part.data, {2: BYTES}), 2), _number(part.data, 3)
+            elif part.number == 1011:
+                request.barrier = request.ends_auth = True
     except FormatError:
         return Request(index, barrier=True)
     return request
+
+
+def _number(message: bytes, which: int) -> int:
+    return protobuf.number(protobuf.message(message, {which: VARINT}), which)
 
 
 def _transaction(request: Request, data: bytes, depth: int) -> tuple[list[_Operation], list[_Operation]]:
@@ -248,11 +424,12 @@ def _operations(request: Request, kind: int, data: bytes, depth: int) -> list[_O
         request.predictable = False
         return [each for branch in _transaction(request, data, depth + 1) for each in branch]
     found = {part.number: part for part in protobuf.fields(data)}
-    key = protobuf.content(found, 1)
+    key, second = protobuf.content(found, 1), protobuf.content(found, 2)
     if kind == 2:
-        request.predictable &= not any(protobuf.number(found, option) for option in (3, 5, 6))
-        return [_Operation(key, crc32c(protobuf.content(found, 2)), keeps_value=bool(protobuf.number(found, 5)))]
+        request.predictable &= not any(protobuf.number(found, option) for option in (5, 6))
+        return [_Operation(key, crc32c(second), bool(protobuf.number(found, 5)), protobuf.number(found, 3))]
     if kind == 3:
-        return [_Operation(None if protobuf.content(found, 2) else key, None)]
+        return [_Operation(None, None, span=(key, second)) if second else _Operation(key, None)]
+    request.reads.append((key, second))
     request.predictable &= not protobuf.number(found, 4)  # a read at a compacted revision fails the transaction
     return []

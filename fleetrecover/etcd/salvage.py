@@ -6,32 +6,48 @@ Files are read through callables, so the same code serves a host's files and a l
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Set
+import math
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
-from itertools import islice
+from itertools import chain, islice, tee
 
 from fleetrecover.errors import FormatError
-from fleetrecover.etcd import bbolt, integrity, wal
+from fleetrecover.etcd import bbolt, commits, integrity, wal
 from fleetrecover.etcd import snap as snap_format
 from fleetrecover.etcd.bbolt import DbFacts, ReadPages
+from fleetrecover.etcd.bump import COMPACTION_KEYS
 from fleetrecover.etcd.crc import crc32c
 from fleetrecover.etcd.frames import FRAME, SNAPSHOT, STATE, frame_record, parse_head, span_of
-from fleetrecover.etcd.integrity import Gap, Tree
+from fleetrecover.etcd.integrity import Gap, KeyVersion, Tree
 from fleetrecover.etcd.log import Log, compare_logs
 from fleetrecover.etcd.membership import ConfState, hex_id
 from fleetrecover.etcd.pair import Base, BaseKind, DataPair
 from fleetrecover.etcd.protobuf import write_varint
-from fleetrecover.etcd.requests import LostKey, Request, lost_keys, requests_behind, requests_in, skipped_write
+from fleetrecover.etcd.requests import (
+    Grants,
+    LostKey,
+    Request,
+    first_members,
+    lost_keys,
+    lost_lease,
+    read_grants,
+    requests_behind,
+    requests_in,
+    since_last_write,
+    skipped_write,
+    unrequested,
+)
 from fleetrecover.etcd.seed import MARGIN, hard_state
 from fleetrecover.language import _, counted, formatted, joined
-from fleetrecover.util.text import version_numbers
 
 PREALLOCATED = 64_000_000
 """Bytes that etcd allocates for a WAL segment before it writes to it."""
 WINDOW = 2000
 """How many entries up to a database's consistent index are compared with it."""
+_NEARBY = 64
+"""How many entries before the last write an ordinary check adds, if it cannot tell which entry that is."""
 EMPTY_DATABASE = DbFacts(4096, 0, 0, 0, None, 1, -1, -1, None, (), frozenset(), "", "", (), False, ())
 
 
@@ -50,11 +66,15 @@ class LogFiles:
 
 @dataclass(frozen=True)
 class Database:
-    """A candidate base and the reader of its file, without its patches. `log` is that of the member it belongs to."""
+    """A candidate base and the reader of its file, without its patches. `log` is that of the member it belongs to.
+
+    `raised` is set for the snapshot that a recorded restore started from, and is that restore's revision bump.
+    """
 
     base: Base
     read: ReadPages
     log: Log | None = None
+    raised: int | None = None
 
 
 @dataclass(frozen=True)
@@ -64,6 +84,7 @@ class CheckedDatabase:
     db: DbFacts
     tree: Tree
     skipped: int  # the index of a write that it lacks, or 0
+    torn: str = ""  # how it contradicts its previous transaction
 
     @property
     def damage(self) -> str:
@@ -77,29 +98,97 @@ class CheckedDatabase:
             )
         if self.skipped:
             return _("it lacks the write of WAL entry {skipped}, which it claims to have applied", skipped=self.skipped)
-        return ""
+        return self.torn
 
 
 def check_database(
-    read: ReadPages, size: int, log: Log | None, files: LogFiles, *, prune: bool = False
+    read: ReadPages, size: int, log: Log | None, files: LogFiles, *, prune: bool = False, thorough: bool = False
 ) -> CheckedDatabase:
-    """Read every page of a database of `size` bytes and compare its end with `log`. Raises FormatError."""
+    """Read every page of a database of `size` bytes and apply `check_tree`. Raises FormatError."""
     db = bbolt.read_facts(read, size=size, attempts=1)
-    return check_tree(db, partial(integrity.walk, read, db, prune=prune), log, files)
+    return check_tree(db, partial(integrity.walk, read, db, prune=prune), log, files, read=read, thorough=thorough)
 
 
-def check_tree(db: DbFacts, walk: Callable[[Set[bytes]], Tree], log: Log | None, files: LogFiles) -> CheckedDatabase:
-    """Compare the end of a database with `log`. `walk` reads its tree, given the keys whose newest rows are wanted."""
-    tree, requests = walk(frozenset()), _requests(log, files, db.consistent_index) if log is not None else ()
-    return CheckedDatabase(db, tree, skipped_write(requests, db, tree, lambda keys: walk(keys).keys))
+def check_tree(
+    db: DbFacts,
+    walk: Callable[[Set[bytes]], Tree],
+    log: Log | None,
+    files: LogFiles,
+    *,
+    read: ReadPages | None = None,
+    thorough: bool = False,
+) -> CheckedDatabase:
+    """Compare the end of a database with `log`, and with its previous transaction if `read` is given.
+
+    `walk` reads its tree, given the keys whose newest rows are wanted. A second walk is needed only if writes follow the one
+    that made the last row, or the last transaction removed rows. `thorough` compares all WINDOW entries, which also finds the
+    writes that were lost before etcd started again and added others.
+    """
+    tree, index = walk(frozenset()), db.consistent_index
+    commit = (commits.last_commit(read, db) if read is not None else None) or commits.LastCommit(index)
+    recent, again = tee(_requests(log, files, index) if log is not None else ())
+    behind = bool(commit.beyond) or commit.index > index
+    unsure = behind or (tree.last is not None and tree.last.value is None)
+    window = since_last_write(recent, tree, WINDOW if thorough else _NEARBY * unsure)
+    explained = bool(window) and tree.last is not None and window[-1].made(tree.last)
+    writes = any(each.operations for each in window[: len(window) - explained])
+    wanted = commit.keys.union(*(each.keys for each in window if writes))
+    rows = walk(wanted).keys if wanted else {}
+    ahead = _requests_after(log, files, index) if writes or behind else None
+    since = _requests_after(log, files, min(commit.index, index)) if commit.leases is not None else None
+    grants = read_grants(read) if read is not None and (since or (writes and ahead is not None)) else Grants()
+    given = grants if ahead is not None else None
+    skipped = skipped_write(window, db, tree, lambda __: rows, ahead=ahead or (), grants=given) if writes else 0
+    odd, covered = unrequested((*commit.altered, *commit.written), again, commit.index)
+    garbled = next((row.revision for row in odd if covered or row in commit.altered), 0)
+    # A previous transaction that is ahead may be a mixture with an interrupted one, so only the WAL can judge it.
+    if revision := (0 if behind else commit.changed_revision(rows)) or garbled:
+        torn = _("its last transaction damaged the key of revision {revision}", revision=revision)
+    elif since and (lease := lost_lease(commit.leases or frozenset(), since, db, grants)):
+        torn = _("it lacks the lease {lease:x}", lease=lease)
+    else:
+        torn = _went_back(commit, db, tree, window, ahead) if ahead is not None else ""
+    return CheckedDatabase(db, tree, skipped, torn)
 
 
-def database_damage(read: ReadPages, size: int, log: Log | None, files: LogFiles) -> str:
+def _went_back(
+    commit: commits.LastCommit, db: DbFacts, tree: Tree, window: Sequence[Request], ahead: Sequence[Request]
+) -> str:
+    """Explain how a database is behind its previous transaction; empty if an interrupted one wrote those pages."""
+
+    def among(requests: Sequence[Request], row: KeyVersion) -> bool:
+        return any(each.made(row) for each in requests)
+
+    if lost := next((row for row in commit.beyond if not among(ahead, row)), None):
+        return _("it lacks revision {revision}, which its previous transaction has", revision=lost.revision)
+    put = tree.last_put
+    if commit.index > db.consistent_index and put is not None and among(ahead, put) and not among(window, put):
+        return _("it has a write from after WAL entry {index}, the last that it applied", index=db.consistent_index)
+    return ""
+
+
+def database_damage(read: ReadPages, size: int, log: Log | None, files: LogFiles, *, thorough: bool = False) -> str:
     """Return what is wrong with a database; empty if it passes every check."""
     try:
-        return check_database(read, size, log, files).damage
+        return check_database(read, size, log, files, thorough=thorough).damage
     except FormatError as error:
         return error.reason
+
+
+def same_content(one: ReadPages, other: ReadPages) -> bool:
+    """Return whether two databases confirm each other: they are close in the log, and equal at the older one's revision.
+
+    That leaves the newer one's last writes, which a `thorough` check compares with the WAL.
+    """
+    with suppress(FormatError):
+        older, newer = sorted(
+            (bbolt.read_facts(each, attempts=1) for each in (one, other)), key=lambda db: db.consistent_index
+        )
+        entries = newer.consistent_index - older.consistent_index
+        close = 0 <= newer.revision - older.revision <= entries <= WINDOW
+        if close and max(map(integrity.gapless_above, (older, newer))) <= older.revision:
+            return integrity.content_at(one, older.revision) == integrity.content_at(other, older.revision)
+    return False
 
 
 def visible_damage(log: Log | str | None, db: DbFacts | str | None, received: Collection[int] = ()) -> str:
@@ -141,6 +230,14 @@ def _requests(log: Log, files: LogFiles, index: int, count: int = WINDOW) -> Ite
                 yield request
 
 
+def _requests_after(log: Log | None, files: LogFiles, index: int) -> list[Request] | None:
+    """Return all requests after `index`, newest first; None if the log lacks some or there are more than WINDOW."""
+    if log is None or not 0 <= (count := log.entries.last - index) <= min(WINDOW, len(log.entries)):
+        return None
+    found = list(_requests(log, files, log.entries.last, count))
+    return found if len(found) == count else None
+
+
 def _first_index(segment: str) -> int:
     return (wal.parse_name(segment) or (0, 0))[1]
 
@@ -156,6 +253,7 @@ class UnbrokenLog:
     log: Log
     doubt: str = ""
     lossy: bool = False
+    last_record_torn: bool = False
 
 
 def unbroken_log(files: LogFiles) -> UnbrokenLog:
@@ -186,9 +284,8 @@ def unbroken_log(files: LogFiles) -> UnbrokenLog:
             files, log, _("the WAL is cut at damage after entry {last}; later entries are lost", last=last), True
         )
     if end is not None:
-        return UnbrokenLog(
-            files, log, _("the WAL's damaged last record, after entry {last}, may have been acknowledged", last=last)
-        )
+        doubt = _("the last WAL record is lost, and may have been acknowledged")
+        return UnbrokenLog(files, log, doubt, last_record_torn=True)
     if files.segments[name] < PREALLOCATED:
         return UnbrokenLog(
             files, log, _("the WAL's last segment was truncated, so entries after {last} may be lost", last=last)
@@ -221,12 +318,15 @@ class Salvaged:
     log: Log
     db: DbFacts
     lost: tuple[LostKey, ...] = ()
+    last_record_torn: bool = False
 
 
 def best_pair(
     files: LogFiles, own: Database | None, others: Iterable[Database], rejected: Callable[[Base, str], None]
 ) -> Salvaged | None:
-    """Pair a member's WAL with the first base that fits; None if none does. Raises FormatError for an unreadable WAL.
+    """Pair a member's WAL with the best base; None if none fits. Raises FormatError for an unreadable WAL.
+
+    That is the first one without a doubt, else the first other.
 
     `others` are the databases of other members and the snapshots; they are fetched only as far as needed. `rejected` is
     told why each base that was tried does not fit.
@@ -250,12 +350,29 @@ def best_pair(
             newest_snap=newest_snap,
         )
         unbroken = replace(unbroken, doubt=doubt, lossy=True)
-    for database in _candidates(own, others):
+
+    def tried(database: Database) -> Salvaged | None:
         try:
             return _paired(unbroken, database, reached)
         except FormatError as error:
             rejected(database.base, error.reason)
-    return None
+            return None
+
+    doubtful, origins = None, list[tuple[float, Salvaged]]()
+    for database in chain([own] if own is not None else [], others, [_EMPTY]):
+        found = tried(database)
+        if found is None and database.base.kind is BaseKind.SNAPSHOT and _begins_at_restore(unbroken.log):
+            try:
+                matches, restored = _as_restored(unbroken, database)
+                origins.append((matches, origin := _paired(unbroken, restored, reached, restored=True)))
+                found = None if origin.pair.base.doubt else origin
+            except FormatError as error:
+                rejected(database.base, error.reason)
+        if found is not None and not found.pair.base.doubt:
+            return found
+        doubtful = doubtful or found
+    found = doubtful or next(filter(None, map(tried, _older_trees(own))), None) or _likeliest(origins, rejected)
+    return found or (tried(replace(own, base=replace(own.base, kind=BaseKind.DAMAGED))) if own is not None else None)
 
 
 def _newest_snap(files: LogFiles) -> int:
@@ -269,29 +386,26 @@ def _facts(own: Database | None) -> DbFacts | None:
     return None
 
 
-_UNVERIFIED = _(
-    "the database is an older tree of a damaged file, and its pages below the last compaction cannot be verified"
-)
+_UNVERIFIED = _("the database's older pages cannot be verified")
+_EMPTY = Database(Base(BaseKind.EMPTY), lambda ranges: [b""] * len(ranges))
 
 
-def _candidates(own: Database | None, others: Iterable[Database]) -> Iterator[Database]:
-    yield from [own] if own is not None else []
-    yield from others
-    yield Database(Base(BaseKind.EMPTY), lambda ranges: [b""] * len(ranges))
+def _older_trees(own: Database | None) -> Iterator[Database]:
     if own is None:
         return
     if patches := integrity.previous_transaction(own.read):
         yield replace(own, base=replace(own.base, kind=BaseKind.PREVIOUS, patches=patches, doubt=_UNVERIFIED))
     for patches in integrity.scanned_roots(own.read, own.base.size):
         yield replace(own, base=replace(own.base, kind=BaseKind.SCANNED, patches=patches, doubt=_UNVERIFIED))
-    yield replace(own, base=replace(own.base, kind=BaseKind.DAMAGED))
 
 
-def _paired(unbroken: UnbrokenLog, database: Database, reached: DbFacts | None) -> Salvaged:
-    """Raises FormatError with the reason why this base does not fit."""
+def _paired(unbroken: UnbrokenLog, database: Database, reached: DbFacts | None, *, restored: bool = False) -> Salvaged:
+    """Raises FormatError with the reason why this base does not fit. A `restored` one is already checked."""
     base, stretch, db = database.base, unbroken.log, EMPTY_DATABASE
     gaps: tuple[Gap, ...] = ()
-    if base.kind is not BaseKind.EMPTY:
+    if restored:
+        db = bbolt.read_facts(integrity.patched(database.read, base.patches), attempts=1)
+    elif base.kind is not BaseKind.EMPTY:
         base, db, gaps = _checked_base(unbroken, database)
     elif stretch.entries.first != 1:
         raise FormatError(_("the WAL does not begin at entry 1"))
@@ -313,14 +427,71 @@ def _paired(unbroken: UnbrokenLog, database: Database, reached: DbFacts | None) 
         raise FormatError(
             _("it is older than an earlier recovery, which may have changed the database outside the WAL")
         )
-    known = log.configuration_at_end
-    strangers = {member.id for member in db.members} - known.voters - known.learners - known.removed
-    # Before 3.5, `snapshot restore` leaves the previous members in the database. A scanned tree may be from before a restore.
-    if strangers and (version_numbers(db.version, 2) >= (3, 5) or base.kind is BaseKind.SCANNED):
+    # A scanned tree may be from before a restore. Some unknown members prove nothing: 3.4's restore leaves the previous ones.
+    listed, known = {member.id for member in db.members}, log.configuration_at_end
+    if listed and base.kind is BaseKind.SCANNED and listed.isdisjoint(known.voters | known.learners | known.removed):
         raise FormatError(
-            _("it has the member {member_id}, which the WAL does not know", member_id=hex_id(min(strangers)))
+            _("it has the member {member_id}, which the WAL does not know", member_id=hex_id(min(listed)))
         )
-    return Salvaged(pair, log, db, _lost_keys(unbroken, replace(database, base=base), db, gaps) if lossy else ())
+    lost = _lost_keys(unbroken, replace(database, base=base), db, gaps) if lossy else ()
+    return Salvaged(pair, log, db, lost, unbroken.last_record_torn)
+
+
+def _begins_at_restore(log: Log) -> bool:
+    return bool(log.restored_at) and log.entries.first == 1
+
+
+def _as_restored(unbroken: UnbrokenLog, snapshot: Database) -> tuple[float, Database]:
+    """Patch a snapshot as the restore that began this WAL did, and count the WAL's conditions that it meets.
+
+    A client names the revision at which it last read a key, so the first condition on each key tells snapshots apart.
+    Raises FormatError if the WAL contradicts the snapshot.
+    """
+    files, log, base = unbroken.files, unbroken.log, snapshot.base
+    checked = check_database(snapshot.read, base.size, None, files)
+    if checked.damage:
+        raise FormatError(checked.damage)
+    db, matches = checked.db, 0
+    if snapshot.raised is None:
+        requests = _requests(log, files, min(log.entries.last, log.restored_at + WINDOW))
+        named = [(key, number) for each in requests for key, target, number in each.conditions if target == 2]
+        if any(number > db.revision + len(log.entries) for __, number in named):
+            raise FormatError(_("the cluster was restored with a revision bump of unknown size"))
+        first = {key: number for key, number in named if 0 < number <= db.revision}
+        rows = integrity.walk(snapshot.read, db, first.keys()).keys
+        matches = sum(row.revision == first[key] for key, row in rows.items())
+        if 2 * matches < len(first):
+            raise FormatError(_("it cannot be shown to be of this WAL's history"))
+        base = replace(base, doubt=_("nothing proves that the cluster was restored from this snapshot"))
+    members = first_members(log.segments[0], files.part(log.segments[0], 0, 1 << 16), log.restored_at)
+    meta = bbolt.drive(bbolt.buckets_plan(b"meta"), snapshot.read)[b"meta"]
+    state = json.dumps({"voters": [member.id for member in members]}).encode()
+    renewed = {
+        b"consistent_index": log.restored_at.to_bytes(8, "big"),
+        b"term": (1).to_bytes(8, "big"),
+        b"confState": state,
+    }
+    meta |= {key: value for key, value in renewed.items() if key in meta}
+    if snapshot.raised:
+        meta |= dict.fromkeys(COMPACTION_KEYS, (db.revision + snapshot.raised).to_bytes(8, "big") + b"_" + bytes(8))
+    listed = {
+        hex_id(each.id).encode(): json.dumps({"id": each.id, "peerURLs": each.peer_urls, "name": each.name}).encode()
+        for each in members
+    }
+    patches = integrity.with_buckets(snapshot.read, {b"meta": meta, b"members": listed, b"members_removed": {}})
+    # A file on the bastion is the one that the operator named.
+    return matches if base.host else math.inf, replace(snapshot, base=replace(base, patches=patches))
+
+
+def _likeliest(origins: Sequence[tuple[float, Salvaged]], rejected: Callable[[Base, str], None]) -> Salvaged | None:
+    """Return the snapshot that meets the most conditions of a restored cluster's WAL, unless another meets as many."""
+    most = max((matches for matches, __ in origins), default=0)
+    best = {found.pair.base.sha256: found for matches, found in origins if matches == most}
+    if len(best) == 1:
+        return next(iter(best.values()))
+    for found in best.values():
+        rejected(found.pair.base, _("the cluster was restored from one of several snapshots; name it with --base"))
+    return None
 
 
 def _lost_keys(unbroken: UnbrokenLog, database: Database, db: DbFacts, gaps: tuple[Gap, ...]) -> tuple[LostKey, ...]:
@@ -348,8 +519,10 @@ def _recovered_since(log: Log, db: DbFacts) -> bool:
 
 def _checked_base(unbroken: UnbrokenLog, database: Database) -> tuple[Base, DbFacts, tuple[Gap, ...]]:
     base, log = database.base, unbroken.log
-    read = integrity.patched(database.read, base.patches)
-    index = bbolt.read_facts(read, size=base.size, attempts=1).consistent_index
+    read, size, prune = integrity.patched(database.read, base.patches), base.size, base.kind is BaseKind.DAMAGED
+    if prune:  # the pages that a truncated file lacks are destroyed like any others
+        size = max(size, bbolt.read_facts(read, attempts=1).size)
+    index = bbolt.read_facts(read, size=size, attempts=1).consistent_index
     if not log.entries.first - 1 <= index <= log.entries.last:
         raise FormatError(
             _(
@@ -359,14 +532,14 @@ def _checked_base(unbroken: UnbrokenLog, database: Database) -> tuple[Base, DbFa
                 last=log.entries.last,
             )
         )
-    checked = check_database(read, base.size, log, unbroken.files, prune=base.kind is BaseKind.DAMAGED)
-    if base.kind is BaseKind.DAMAGED:
+    checked = check_database(read, size, log, unbroken.files, prune=prune, thorough=base.kind is not BaseKind.SNAPSHOT)
+    if prune:
         if not checked.damage and not checked.tree.dropped:
             raise FormatError(_("no page of it is destroyed"))
-        read = integrity.patched(read, checked.tree.patches)
-        db = bbolt.read_facts(read, size=base.size, attempts=1)
+        patches = checked.tree.patches + ((integrity.extension(size),) if size > base.size else ())
+        db = bbolt.read_facts(integrity.patched(read, patches), size=size, attempts=1)
         at_end = (Gap(checked.tree.last_put, None),) if checked.skipped else ()
-        return replace(base, patches=checked.tree.patches, doubt=_losses(checked)), db, checked.tree.gaps + at_end
+        return replace(base, patches=patches, doubt=_losses(checked)), db, checked.tree.gaps + at_end
     if checked.damage:
         raise FormatError(checked.damage)
     if base.kind in (BaseKind.MEMBER, BaseKind.SNAPSHOT) and not _same_history(unbroken, database.log, checked):
@@ -419,26 +592,39 @@ def _term_at(log: Log, index: int) -> int | None:
 
 def _with_start(pair: DataPair, unbroken: UnbrokenLog, db: DbFacts) -> tuple[DataPair, Log]:
     """Choose where etcd starts its replay: the newest `.snap` that is old enough, else entry 1, else a `.snap` that is made."""
-    files, stretch = unbroken.files, unbroken.log
+    files, stretch, index = unbroken.files, unbroken.log, db.consistent_index
     snaps = list(_readable_snaps(files))
-    for name in (*(snap.name for snap in snaps if snap.index <= db.consistent_index), ""):
+    starts = [(each.name, each.index, each.term, each.conf_state) for each in snaps if each.index <= index]
+    # Without a .snap, a member that joins later gets only the WAL, which has neither restored keys nor a bump.
+    if not stretch.restored_at and db.revision <= index + 1:
+        starts.append(("", 0, 0, ConfState()))
+    recorded = {(record.index, record.term) for record in stretch.snapshot_records}
+    for name, at, term, state in starts:
+        # 3.7 starts from the WAL's last snapshot record, whatever the .snap files say.
+        repeated = (at, term) in recorded and any(each > at for each, __ in recorded)
         with suppress(FormatError):  # the WAL has no record of it, or does not reach back to it
-            return _assembled(replace(pair, snap=name), unbroken)
+            appended = _records(stretch, at, term, state) if repeated else ""
+            return _assembled(replace(pair, snap=name, appended=appended), unbroken)
     if any(snap.foreign for snap in snaps):
         raise FormatError(_("no .snap file is old enough, and a new one would lack the keys of the v2 store"))
-    index, term = db.consistent_index, _term_at(stretch, db.consistent_index)
-    if term is None or not db.members:
+    known, state = _term_at(stretch, index), _conf_state(db, stretch, snaps)
+    if known is None or not state.voters:
         raise FormatError(_("no .snap file is old enough, and none can be made at entry {index}", index=index))
-    state = _conf_state(db)
+    name, content = f"{known:016x}-{index:016x}.snap", _snap_file(db, state, known)
+    appended = _records(stretch, index, known, state)
+    return _assembled(replace(pair, snap=name, made_snap=content.hex(), appended=appended), unbroken)
+
+
+def _records(log: Log, index: int, term: int, state: ConfState) -> str:
+    """Return, in hexadecimal, the records that make this snapshot the last one of the WAL."""
     records = [(SNAPSHOT, _number(1, index) + _number(2, term) + _field(3, _encoded(state)))]
-    if stretch.commit < index:  # etcd ignores a snapshot above the commit, and what was applied is committed
-        records.append((STATE, hard_state(max(stretch.hard_state.term, term), index)))
-    appended, crc = b"", stretch.tail.crc
+    if log.commit < index:  # etcd ignores a snapshot above the commit, and what was applied is committed
+        records.append((STATE, hard_state(max(log.hard_state.term, term), index)))
+    appended, crc = b"", log.tail.crc
     for kind, data in records:
         crc = crc32c(data, crc)
         appended += frame_record(kind, data, crc)
-    name, content = f"{term:016x}-{index:016x}.snap", _snap_file(db, state, term)
-    return _assembled(replace(pair, snap=name, made_snap=content.hex(), appended=appended.hex()), unbroken)
+    return appended.hex()
 
 
 def _readable_snaps(files: LogFiles) -> Iterator[snap_format.Snap]:
@@ -462,12 +648,20 @@ def _assembled(pair: DataPair, unbroken: UnbrokenLog) -> tuple[DataPair, Log]:
 # --- a .snap file made from the database's copy of the membership; the format is in snap.py ---
 
 
-def _conf_state(db: DbFacts) -> ConfState:
-    """Prefer raft's own record: in the bucket `members`, 3.5 leaves removed members and promoted learners unchanged."""
-    if db.conf_state is not None and db.conf_state.voters:
-        return db.conf_state
-    voters = tuple(member.id for member in db.members if not member.learner)
-    return ConfState(voters, tuple(member.id for member in db.members if member.learner))
+def _conf_state(db: DbFacts, log: Log, snaps: Sequence[snap_format.Snap]) -> ConfState:
+    """Prefer raft's own record: in the bucket `members`, 3.5 leaves removed members and promoted learners unchanged.
+
+    A restore leaves the previous cluster in one or the other, so only the ids that the WAL or a `.snap` knows count.
+    """
+    states = [log.configuration_at_end, *(snap.configuration for snap in snaps)]
+    known = {each for state in states for each in state.voters | state.learners | state.removed}
+    everyone = log.complete or bool(snaps) or any(record.conf_state for record in log.snapshot_records)
+    members = [member for member in db.members if member.id in known or not everyone]
+    recorded = db.conf_state or ConfState()
+    if recorded.voters and {member.id for member in members}.issuperset(recorded.voters):
+        return recorded
+    voters = tuple(member.id for member in members if not member.learner)
+    return ConfState(voters, tuple(member.id for member in members if member.learner))
 
 
 def _snap_file(db: DbFacts, state: ConfState, term: int) -> bytes:

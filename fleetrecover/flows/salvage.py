@@ -2,14 +2,18 @@
 
 A database is checked on its host. One that does not pass there is downloaded to a private scratch directory and read page by
 page, so memory does not grow with it.
-The files of a member whose etcd responds are never read, so the survey of a healthy cluster costs nothing more.
+The files of a healthy cluster are never read, so its survey costs nothing more.
+
+One damaged database shows that these disks drop writes, and a lost page can pass every check. From then on a database is
+verified only if another member's has the same content. Otherwise its WAL is replayed on a snapshot or an empty database, or
+else it stays unverified. Its own previous transaction is no witness: etcd replaces that one as soon as it starts.
 """
 
 from __future__ import annotations
 
 import posixpath
 import re
-from collections.abc import Callable, Generator, Iterator, Set
+from collections.abc import Callable, Generator, Hashable, Iterator, Set
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field, replace
 from itertools import chain
@@ -19,7 +23,8 @@ from fleetrecover import bounds
 from fleetrecover.apply.driver import Driver, scrubbed
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.losses import Effect
-from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.cluster.options import AUTO, RecoverOptions
+from fleetrecover.cluster.replica import DbFault, Replica
 from fleetrecover.cluster.run_data import adopted
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.commands import probes, seed, snapshots
@@ -27,7 +32,7 @@ from fleetrecover.commands import salvage as commands
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.damage import has_corrupt_alarm, with_outliers
 from fleetrecover.errors import CommandFailed, FleetRecoverError, FormatError, InputError, Refused, RemoteError
-from fleetrecover.etcd import bbolt, integrity, snapshot
+from fleetrecover.etcd import bbolt, commits, integrity, snapshot
 from fleetrecover.etcd.output import FATAL, STACK_LINES
 from fleetrecover.etcd.pair import Base, BaseKind
 from fleetrecover.etcd.requests import LostKey
@@ -38,11 +43,13 @@ from fleetrecover.etcd.salvage import (
     best_pair,
     check_tree,
     database_damage,
+    same_content,
     visible_damage,
 )
-from fleetrecover.facts import DataCheck, NodeFacts, Problem, Survey
+from fleetrecover.facts import RESEED, DataCheck, NodeFacts, Problem, Survey
 from fleetrecover.language import _, counted, formatted, joined
 from fleetrecover.model import Host, Transport
+from fleetrecover.planning.methods.reseed_preflight import ReseedSpec, specify_reseed
 from fleetrecover.remote import look_at
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.bucket import object_at
@@ -85,7 +92,10 @@ def with_files_checked(survey: Survey, transport: Transport, wish: RecoverOption
             survey = _each(survey, due, lambda seen, node: _checked(seen, node, transport, files_of, memory))
             if survey.healthy:
                 return survey  # a damaged member is replaced through the quorum
-            damaged = {name for name in due if survey.node(name).damage}
+            if any(_lost_pages(survey.node(name)) for name in due):
+                due |= {node.name for node in survey.nodes if _needs_witness(node)}
+                survey = _witnessed(survey, transport, files_of, memory)
+            damaged = {name for name in due if survey.node(name).damage or survey.node(name).database_doubt}
             survey = _each(survey, damaged, lambda seen, node: _paired(seen, files_of(node), node, wish, memory))
             silent -= due
             choice = diagnose(survey, wish).choice if silent else None
@@ -216,10 +226,10 @@ class _MemberFiles:
             return integrity.intact_tree(rows, wanted)
 
         try:
-            meta = bbolt.read_meta(remote_pages(self.reader, file.path))
+            meta = bbolt.read_meta(read := commits.cached(remote_pages(self.reader, file.path)))
             if db is None or db.txid != meta.txid:  # an etcd that is crash-looping commits at each start
                 db = read_remote_db(self.reader, file)
-            return db.txid == meta.txid and not check_tree(db, walk, self.node.log, self.log_files).damage
+            return db.txid == meta.txid and not check_tree(db, walk, self.node.log, self.log_files, read=read).damage
         except FormatError:
             return False
 
@@ -262,36 +272,96 @@ def _reading_files(transport: Transport) -> Iterator[_FilesOf]:
 
 
 def _visible_damage(node: NodeFacts) -> str:
-    def reason(problem: Problem | None) -> str | None:
-        if problem is None or not _is_corrupt(problem):
-            return None
-        return problem.message.removeprefix("its database: ").removeprefix("its log: ")
-
     if node.log is None and node.log_problem is not None and node.log_problem.kind not in ("corrupt", "missing"):
         return ""  # nobody could read it, which is reported elsewhere
-    return visible_damage(node.log or reason(node.log_problem), node.db or reason(node.db_problem), node.received)
+    return visible_damage(node.log or _reason(node.log_problem), node.db or _reason(node.db_problem), node.received)
 
 
-def _checked(survey: Survey, node: NodeFacts, transport: Transport, files_of: _FilesOf, memory: ReadCache) -> NodeFacts:
+def _reason(problem: Problem | None) -> str | None:
+    return problem.message if problem is not None and _is_corrupt(problem) else None
+
+
+def _with_database(damage: str, reason: str | None) -> str:
+    return joined(_("; its "), filter(None, (damage, reason and _("database is damaged: {reason}", reason=reason))))
+
+
+def _checked(
+    survey: Survey,
+    node: NodeFacts,
+    transport: Transport,
+    files_of: _FilesOf,
+    memory: ReadCache,
+    *,
+    thorough: bool = False,
+) -> NodeFacts:
     if node.db is not None and not node.db.stable:
         return node  # its etcd is at work, and only failed to respond
     damage = _visible_damage(node)
-    if node.db is not None and (reason := _tree_damage(node, files_of, memory)):
-        damage = joined(_("; its "), filter(None, (damage, _("database is damaged: {reason}", reason=reason))))
+    if node.db is not None and (reason := _tree_damage(node, files_of, memory, thorough=thorough)):
+        damage = _with_database(damage, reason)
         node = replace(node, db=None, db_problem=Problem("corrupt", reason))
     return replace(node, check=DataCheck(damage, _last_words(survey, node, transport))) if damage else node
 
 
-def _tree_damage(node: NodeFacts, files_of: _FilesOf, memory: ReadCache) -> str:
-    db = node.db
-    assert db is not None
-    # etcd commits once more when the fence stops it. That changes no key, and only a reboot can tear a commit.
-    key = (node.name, node.boot, replace(db, txid=0, size=0), node.log is None)
+def _state(node: NodeFacts) -> Hashable:
+    """etcd commits once more when the fence stops it. That changes no key, and only a reboot can tear a commit."""
+    return node.name, node.boot, node.db and replace(node.db, txid=0, size=0), node.log is None
+
+
+def _tree_damage(node: NodeFacts, files_of: _FilesOf, memory: ReadCache, *, thorough: bool) -> str:
+    key = (_state(node), thorough)
     if key not in memory.checked:
         files = files_of(node)
-        own = None if files.passes_on_host() else files.database(BaseKind.OWN)
-        memory.checked[key] = database_damage(own.read, own.base.size, node.log, files.log_files) if own else ""
+        own = None if not thorough and files.passes_on_host() else files.database(BaseKind.OWN)
+        found = own and database_damage(own.read, own.base.size, node.log, files.log_files, thorough=thorough)
+        memory.checked[key] = found or ""
     return memory.checked[key]
+
+
+_UNVERIFIED = _("the database cannot be verified, and these disks are known to drop writes")
+
+
+def _lost_pages(node: NodeFacts) -> bool:
+    """Return whether a member's database is damaged in a way that shows a disk to drop writes."""
+    return bool(node.damage) and (_is_corrupt(node.db_problem) or Replica.on_disk(node).db_fault is DbFault.OUTDATED)
+
+
+def _needs_witness(node: NodeFacts) -> bool:
+    has_data = node.accessible and bool(node.log_path) and node.db is not None and not Replica.of(node).is_empty
+    return has_data and node.pair is None
+
+
+def _witnessed(survey: Survey, transport: Transport, files_of: _FilesOf, memory: ReadCache) -> Survey:
+    """Check the remaining databases thoroughly, and mark those that no other member confirms."""
+    suspects = {node.name for node in survey.nodes if _needs_witness(node)}
+    survey = _each(
+        survey, suspects, lambda seen, node: _checked(seen, node, transport, files_of, memory, thorough=True)
+    )
+    holders = [node for node in survey.nodes if node.accessible and node.log_path and (node.db or node.damage)]
+
+    def marked(node: NodeFacts) -> NodeFacts:
+        if not _needs_witness(node):
+            return node
+        key = (node.name, *map(_state, holders))
+        if key not in memory.checked:
+            others = sorted((each for each in holders if each is not node), key=lambda each: each.db is None)
+            memory.checked[key] = "" if any(_confirms(each, node, files_of) for each in others) else _UNVERIFIED
+        doubt = _UNVERIFIED if node.check is not None and node.check.failure else memory.checked[key]
+        return replace(node, check=replace(node.check or DataCheck(), unverified=doubt)) if doubt else node
+
+    return replace(survey, nodes=tuple(map(marked, survey.nodes)))
+
+
+def _confirms(witness: NodeFacts, node: NodeFacts, files_of: _FilesOf) -> bool:
+    """Return whether the witness's database, or its previous transaction, has the content of the node's."""
+    try:
+        own, other = (files_of(each).database(BaseKind.OWN) for each in (node, witness))
+    except (RemoteError, Refused, OSError):
+        return False  # the check of its own files reports that
+    if own is None or other is None:
+        return False
+    trees = dict.fromkeys(((), integrity.previous_transaction(other.read)))
+    return any(same_content(own.read, integrity.patched(other.read, patches)) for patches in trees)
 
 
 def _last_words(survey: Survey, node: NodeFacts, transport: Transport) -> str:
@@ -312,16 +382,20 @@ def _last_words(survey: Survey, node: NodeFacts, transport: Transport) -> str:
 
 
 def _paired(survey: Survey, files: _MemberFiles, node: NodeFacts, wish: RecoverOptions, memory: ReadCache) -> NodeFacts:
-    """Return a damaged member's facts. With a pair, its log and database are those of the pair."""
+    """Return the facts of a damaged or unverified member. With a pair, its log and database are those of the pair."""
     assert node.check is not None
     # A recovery surveys three times. The stamps are empty for files that were just written.
-    key = (node.name, files.stamps, wish.base, *(each.db and each.db.consistent_index for each in survey.nodes))
+    others = ((each.db and each.db.consistent_index, each.database_doubt) for each in survey.nodes)
+    key = (node.name, files.stamps, wish.base, *others)
     if not files.stamps or key not in memory.paired or _base_changed(survey, memory.paired[key][0]):
         memory.paired[key] = _search(survey, files, node, wish)
     found, rejected = memory.paired[key]
     check = replace(node.check, rejected=rejected)
-    if found is None:
+    if found is None or not (node.damage or _is_better(found, survey, node, wish)):
         return replace(node, check=check)
+    if found.last_record_torn and node.log is None:
+        damage = _with_database(_("last WAL record fails its checksum"), _reason(node.db_problem))
+        check = replace(check, damage=damage)
     if found.pair.lossy and not wish.accept_damage:
         named = [_("the WAL names {keys}", keys=counted(len(found.lost), "affected key"))] if found.lost else []
         return replace(node, check=replace(check, last_resort=joined("; ", [*found.pair.doubts, *named])))
@@ -329,6 +403,16 @@ def _paired(survey: Survey, files: _MemberFiles, node: NodeFacts, wish: RecoverO
     return replace(
         node, check=check, pair=found.pair, log=found.log, log_problem=None, db=found.db, db_problem=None, received=()
     )
+
+
+def _is_better(found: Salvaged, survey: Survey, node: NodeFacts, wish: RecoverOptions) -> bool:
+    """Return whether a replay can take the place of an unverified database. Only a reseed can use it."""
+    run = find_open_run(survey)
+    method = run.method if run is not None and run.pinned else wish.method
+    if found.pair.doubts or method not in (AUTO, RESEED) or wish.work_dir is not None:
+        return False
+    nodes = tuple(replace(each, pair=found.pair) if each is node else each for each in survey.nodes)
+    return isinstance(specify_reseed(replace(survey, nodes=nodes), wish, node.name), ReseedSpec)
 
 
 def _base_changed(survey: Survey, found: Salvaged | None) -> bool:
@@ -351,15 +435,22 @@ def _search(
     reasons: dict[str, str] = {}
 
     def rejected(base: Base, reason: str) -> None:
-        if base.kind in (BaseKind.MEMBER, BaseKind.SNAPSHOT):
+        if base.kind in (BaseKind.MEMBER, BaseKind.SNAPSHOT) or (base.kind is BaseKind.OWN and node.db is not None):
             reasons[base.label] = reason
 
     with closing(_bases(survey, node, files.transport, wish, rejected)) as others:
         try:
-            found = best_pair(files.log_files, files.database(BaseKind.OWN), others, rejected)
+            found = best_pair(files.log_files, _doubted(files.database(BaseKind.OWN), node), others, rejected)
         except FormatError as error:
-            found, reasons["its WAL"] = None, error.reason
+            found, reasons[_("its WAL")] = None, error.reason
+    if found is not None:
+        reasons.pop(found.pair.base.label, None)
     return found, tuple(formatted("{}: {}", label, reason) for label, reason in reasons.items())
+
+
+def _doubted(database: Database | None, node: NodeFacts) -> Database | None:
+    doubt = node.check.unverified if node.check is not None else ""
+    return database and replace(database, base=replace(database.base, doubt=doubt))
 
 
 def _bases(
@@ -367,14 +458,33 @@ def _bases(
 ) -> Generator[Database, None, None]:
     """Yield the databases from elsewhere, one at a time: the file of `--base`, other members', then the hosts' snapshots."""
     members = [each for each in survey.nodes if each is not node and each.accessible and each.db and not each.pair]
+    # One unverified database is no better than another.
+    members = [each for each in members if not (each.database_doubt and node.database_doubt and not node.damage)]
     members.sort(key=lambda each: each.db.consistent_index if each.db else 0, reverse=True)
     named = [Base(BaseKind.SNAPSHOT, path=wish.base)] if wish.base is not None else []
     for base in chain(named, (Base(BaseKind.MEMBER, each.name) for each in members), _snapshots(survey, transport)):
         try:
             with _opened(survey, transport, base) as database:
-                yield from [database] if database is not None else []
+                yield from [_with_restore(survey, database)] if database is not None else []
         except FleetRecoverError as error:
             rejected(base, error.message)
+
+
+def _with_restore(survey: Survey, database: Database) -> Database:
+    """Add the bump of the latest restore, if its record on the hosts says that the cluster was restored from this snapshot."""
+    clusters = {node.log.cluster_id for node in survey.nodes if node.log is not None}
+    runs = [each for node in survey.nodes for each in node.keeps if each.pin is not None and not each.undone]
+    records = {each.run: each.pin.restored for each in runs if each.pin is not None and each.pin.restored is not None}
+    if (
+        database.base.kind is not BaseKind.SNAPSHOT
+        or not records
+        or (last := records[max(records)]).cluster not in clusters
+    ):
+        return database
+    db = bbolt.read_facts(database.read, attempts=1)
+    return replace(
+        database, raised=last.raised if (db.revision, db.consistent_index) == (last.revision, last.index) else None
+    )
 
 
 def _snapshots(survey: Survey, transport: Transport) -> Iterator[Base]:
@@ -392,7 +502,7 @@ def _snapshots(survey: Survey, transport: Transport) -> Iterator[Base]:
 def _opened(survey: Survey, transport: Transport, base: Base) -> Iterator[Database | None]:
     if base.kind is BaseKind.MEMBER:
         with _reading_files(transport) as files_of:
-            yield files_of(survey.node(base.host)).database(BaseKind.MEMBER)
+            yield _doubted(files_of(survey.node(base.host)).database(BaseKind.MEMBER), survey.node(base.host))
     else:
         with _unpacked(survey, transport, base) as (measured, path), path.open("rb") as file:
             yield Database(measured, snapshot.reader(file))

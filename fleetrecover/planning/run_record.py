@@ -39,6 +39,7 @@ def recovery_manifest(ctx: PlanContext, survivor: str | None) -> RunManifest:
         base_manifest(ctx, kind.value, survivor or ""),
         meant=tuple(sorted(ctx.options.meant)),
         names_only=ctx.names_only,
+        unverified=kind is Remedy.RESET and any(n.name == survivor and n.database_doubt for n in ctx.survey.nodes),
         method=ctx.method.name if ctx.method else ctx.open_run.method if ctx.open_run else RESET,
         bump=ctx.bump if decided else None,
         loss_start=start,
@@ -65,6 +66,7 @@ def open_run(ctx: PlanContext, node: NodeFacts, survivor: str | None) -> list[St
     run_dir, manifest = ctx.run_dir(node), recovery_manifest(ctx, survivor)
     if run_dir is not None and run_dir.pin is not None:
         manifest = replace(manifest, meant=tuple(sorted({*run_dir.pin.meant, *manifest.meant})))
+        manifest = replace(manifest, unverified=manifest.unverified or run_dir.pin.unverified)
     # Leftovers of earlier runs are removed for good. They are recorded so that `undo` can report them.
     left = {found.id for found in leftovers(node, ctx.run, resets=ctx.resets)}
     theirs = tuple(c.id for c in node.containers if c.role is None or c.id in left)
@@ -79,6 +81,7 @@ def open_run(ctx: PlanContext, node: NodeFacts, survivor: str | None) -> list[St
         # A resumed run takes its bump from the record, so a survivor that is no longer provably complete must change that.
         same = same and (manifest.bump or 0) <= (run_dir.pin.bump or 0)
         same = same and manifest.loss_start == run_dir.pin.loss_start
+        same = same and manifest.unverified <= run_dir.pin.unverified
         if not grown and (same or ctx.remedy is not Remedy.RESET):
             return []
     return [OpenRun(*ctx.where(node), manifest, theirs)]

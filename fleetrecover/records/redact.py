@@ -148,6 +148,8 @@ def _without_subjects(node: NodeFacts) -> NodeFacts:
     check = replace(node.check, lost_keys=()) if node.check is not None else None
     # A made `.snap` file has the members' names and addresses, in hexadecimal.
     pair = replace(node.pair, made_snap="00") if node.pair is not None and node.pair.made_snap else node.pair
+    if pair is not None:  # so do the patches of a snapshot that a cluster was restored from
+        pair = replace(pair, base=replace(pair.base, patches=()))
     return replace(node, host=_bare(node.host), certificates=found, raw_inspect={}, pair=pair, check=check)
 
 

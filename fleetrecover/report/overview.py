@@ -124,6 +124,8 @@ def survivor_of(choice: Choice) -> str:
         return _("{survivor} (your choice)", survivor=choice.survivor)
     if not choice.logs_needed:  # a run that is resumed has chosen earlier
         return formatted("{} ({})", choice.survivor, choice.why)
+    if not choice.logs_read:
+        return _("{survivor} (no WAL is known to be complete; {survivor}'s is the longest)", survivor=choice.survivor)
     if choice.logs_read == 1:
         return _("{survivor} (the only readable WAL)", survivor=choice.survivor)
     return _(

@@ -585,7 +585,7 @@ def _read_evidence(
 
 
 def _read_files(reader: NodeReader, node: NodeFacts, root: str, files: Sequence[probes.WalFile]) -> NodeFacts:
-    log, bad = reader.tried("its WAL", lambda: read_remote_log(reader, files))
+    log, bad = reader.tried("its WAL", lambda: read_remote_log(reader, files), named=False)
     if bad is not None:
         absent = not any(file.path.endswith(".wal") for file in files)
         bad = Problem("missing", _("no WAL there")) if absent else Problem("corrupt", bad.message)
@@ -594,16 +594,16 @@ def _read_files(reader: NodeReader, node: NodeFacts, root: str, files: Sequence[
     database = next((file for file in files if file.path == posixpath.join(root, "snap", "db")), None)
     if database is None:
         return _with_names(reader, replace(node, db_problem=Problem("missing", _("no database there"))))
-    db, bad = reader.tried(_("its database"), lambda: read_remote_db(reader, database))
+    db, bad = reader.tried(_("its database"), lambda: read_remote_db(reader, database), named=False)
     return _with_names(reader, replace(node, db=db, db_problem=Problem("corrupt", bad.message) if bad else None))
 
 
 def _with_names(reader: NodeReader, node: NodeFacts) -> NodeFacts:
-    """Add the member names from the database to a log without a .snap file, or drop the log if its etcd could not use it."""
+    """Complete the log's membership from the database, or drop the log if its etcd could not use it."""
     log, db = node.log, node.db
-    if log is None or not log.by_record:
+    if log is None:
         return node
-    found, bad = reader.tried("its WAL", lambda: stores.named(log, db))
+    found, bad = reader.tried("its WAL", lambda: stores.named(log, db), named=False)
     return replace(node, log=found, log_problem=Problem("corrupt", bad.message) if bad else None)
 
 

@@ -92,14 +92,14 @@ class NodeReader:
         """Parse a result, and return (value, None) or (None, problem)."""
         return self.tried(probe.command.name, lambda: self.parse(probe, result))
 
-    def tried(self, asked: str, work: Callable[[], T]) -> tuple[T | None, Problem | None]:
+    def tried(self, asked: str, work: Callable[[], T], *, named: bool = True) -> tuple[T | None, Problem | None]:
         """Call `work`, which parses this node's output for the query `asked`, and return (value, None) or (None,
-        problem).
+        problem). With `named`, the problem's message begins with `asked`.
         """
         try:
             return understood(asked, work), None
         except FormatError as error:
-            return None, Problem("format", OddAnswer.of(self.host.name, error, asked).reason)
+            return None, Problem("format", OddAnswer.of(self.host.name, error, asked if named else "").reason)
 
 
 def run(commands: Sequence[Command], results: Sequence[Result]) -> dict[Command, Result]:

@@ -49,6 +49,7 @@ class Candidate:
     code: str = LOG_LOST
     revision: int | None = None
     salvaged: bool = False  # its files are damaged, and its log is that of its pair
+    unverified: bool = False  # its database may lack writes that it has applied
 
     @property
     def rank(self) -> tuple[int, int, int]:

@@ -136,7 +136,8 @@ def choose_survivor(
     lost_data_hosts = {lapse.host for lapse in data_lost}
     evidence = [replace(each, honest=False) if each.host in lost_data_hosts else each for each in voting]
     eligible = [candidate for candidate in evidence if is_voter(candidate)]
-    eligible.sort(key=lambda each: (each.end, not each.salvaged), reverse=True)  # of equal logs, an intact member first
+    # Of equal logs, a verified database comes first, then an intact member.
+    eligible.sort(key=lambda each: (each.end, not each.unverified, not each.salvaged), reverse=True)
     # A log that has lost data or lacks a committed entry is the last resort. The sort is stable, so ranks are kept.
     eligible.sort(key=lambda each: (each.host in lost_data_hosts, lacks_entry(each.log, known.by, known.index)))
     best = next(iter(eligible), None)

@@ -32,15 +32,14 @@ def choose(
     if isinstance(choice, NoChoice):
         return choice
     choice = replace(choice, may_miss=may_miss(choice, survey, known))
-    pair = survey.node(choice.survivor).pair
+    node = survey.node(choice.survivor)
+    doubt = node.database_doubt
+    damage = node.pair.doubts if node.pair is not None else (doubt,) if doubt else ()
     # Other logs can prove that the survivor's WAL is complete, but not that its database is.
-    if pair is None or (choice.proof is ProofKind.COMPLETE and not pair.base.doubt):
+    if not doubt and (node.pair is None or choice.proof is ProofKind.COMPLETE):
         return choice
-    doubts = (
-        (formatted("{}: {}", choice.survivor, pair.base.doubt), *choice.doubts) if pair.base.doubt else choice.doubts
-    )
-    missing = (*pair.doubts, *choice.may_miss)
-    return replace(choice, proof=ProofKind.BEST, doubts=doubts, may_miss=missing, damage=pair.doubts)
+    doubts = (formatted("{}: {}", choice.survivor, doubt), *choice.doubts) if doubt else choice.doubts
+    return replace(choice, proof=ProofKind.BEST, doubts=doubts, may_miss=(*damage, *choice.may_miss), damage=damage)
 
 
 def discount_earlier_runs(survey: Survey, choice: Choice | NoChoice) -> Choice | NoChoice:
@@ -143,7 +142,7 @@ def candidates_of(survey: Survey, wish: RecoverOptions) -> tuple[Candidate, ...]
         candidate = Candidate(
             node.name, node.log, not notes, joined("; ", notes), usable=not lost, revision=replica.db_revision
         )
-        found.append(replace(candidate, salvaged=node.pair is not None))
+        found.append(replace(candidate, salvaged=node.pair is not None, unverified=bool(node.database_doubt)))
     return tuple(found)
 
 

@@ -35,6 +35,8 @@ def startable(
         found, log = own_container(survey, node), node.log
         if not node.accessible or found is None or found.forced or (files and cannot_run(node)):
             continue
+        if node.pair is not None or node.database_doubt:
+            continue
         if node.damage or not node.has_member or log is None or log.node_id != member.id:
             continue
         replica = Replica.on_disk(node)

@@ -3,6 +3,7 @@
 import base64
 import http.client
 import json
+import os
 import shutil
 import struct
 import subprocess
@@ -10,14 +11,21 @@ import time
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.etcd import bbolt, snapshot
+from fleetrecover.etcd.bump import bump_plan
 from fleetrecover.etcd.frames import ENTRY, FRAME, span_of
+from fleetrecover.etcd.seed import MARGIN, Seed
 from fleetrecover.lab.rke import version_tuple
+from tests.etcd import binaries
 from tests.etcd.cluster import Cluster
+from tests.etcd.reseeding import read, seed_from
 
 PAGE = 4096
 FLAGS = ("--heartbeat-interval=10", "--election-timeout=100", "--snapshot-count=40")
 COMMITS = 21
+HISTORIES = ("plain", "restored", "bumped", "upgraded")
+OLDER = {"3.4.23": "3.3.25", "3.5.16": "3.4.23", "3.7.1": "3.6.14"}
 
 
 def b64(text):
@@ -29,12 +37,12 @@ class Client:
 
     def __init__(self, cluster):
         self.prefix = {(3, 2): "/v3alpha", (3, 3): "/v3beta"}.get(version_tuple(cluster.version)[:2], "/v3")
-        self.port = cluster.nodes[0].client_port
+        self.port, self.headers = cluster.nodes[0].client_port, {}
 
     def ask(self, path, body, *, check=True):
         link = http.client.HTTPConnection("127.0.0.1", self.port, timeout=30)
         try:
-            link.request("POST", f"{self.prefix}/{path}", json.dumps(body))
+            link.request("POST", f"{self.prefix}/{path}", json.dumps(body), self.headers)
             reply = link.getresponse()
             answer = json.loads(reply.read())
         finally:
@@ -74,6 +82,7 @@ class Past:
     behind: Path
     state: tuple
     commits: list[Path] = field(default_factory=list)
+    origin: Path | None = None  # the snapshot that it was restored from
 
 
 def facts_of(path):
@@ -81,9 +90,50 @@ def facts_of(path):
         return bbolt.read_facts(snapshot.reader(file))
 
 
-def live(version, directory, *, aged=True, tag="a"):
+def restore(cluster, file):
+    """Replace the stopped member's data as `snapshot restore` does, under a new member id."""
+    [node] = cluster.nodes
+    shutil.rmtree(node.data, ignore_errors=True)
+    tool = binaries.find(cluster.version, "etcdutl" if cluster.version >= "3.6" else "etcdctl")
+    identity = [f"--name={node.name}", f"--initial-cluster={node.name}={node.peer}", "--initial-cluster-token=restored"]
+    argv = [tool, "snapshot", "restore", file, f"--data-dir={node.data}", f"--initial-advertise-peer-urls={node.peer}"]
+    subprocess.run([*argv, *identity], env={"ETCDCTL_API": "3"}, check=True, capture_output=True)
+
+
+def bump(data, by=BUMP):
+    database = data / "member/snap/db"
+    with database.open("rb") as file:
+        patches = bbolt.drive(bump_plan("db", facts_of(database).revision + by), snapshot.reader(file))
+    for patch in patches:
+        overwrite(database, patch.offset, patch.data)
+
+
+def earlier_life(cluster, history):
+    """Leave the member stopped after a restore or a recovery with a bump. An `upgraded` one was restored on the older etcd."""
+    version, [node], origin = cluster.version, cluster.nodes, cluster.directory / "origin.db"
+    cluster.version = OLDER[version] if history == "upgraded" else version
+    cluster.start_all()
+    Client(cluster).write(3000, 500, "old")
+    cluster.ctl("snapshot", "save", str(origin))
+    cluster.stop(node)
+    if history == "bumped":
+        before, log = node.data.rename(cluster.directory / "before"), read(cluster.directory / "before")
+        seed_from(before, node.data, Seed.of(log, log.node_id, log.hard_state.term + MARGIN))
+        bump(node.data)
+    else:
+        restore(cluster, origin)
+    if history == "upgraded":
+        cluster.start_all()
+        Client(cluster).write(3000, 500, "older etcd")
+        cluster.stop(node)
+    cluster.version = version
+    return origin if history != "bumped" else None
+
+
+def live(version, directory, *, aged=True, tag="a", history="plain"):
     """Run one member through writes, deletions, a lease, a compaction and a backup. An `aged` WAL has lost its first segment."""
     with Cluster(version, directory, flags=FLAGS) as cluster:
+        origin = earlier_life(cluster, history) if history != "plain" else None
         cluster.start_all()
         client, data = Client(cluster), cluster.nodes[0].data
 
@@ -118,7 +168,7 @@ def live(version, directory, *, aged=True, tag="a"):
         min((data / "member/wal").glob("*.wal")).unlink()
     for spare in (data / "member/wal").glob("*.tmp"):
         spare.unlink()
-    return Past(version, data, directory / "backup.db", behind, state, commits)
+    return Past(version, data, directory / "backup.db", behind, state, commits, origin)
 
 
 def copy_of(past, target):
@@ -187,6 +237,20 @@ def old_leaf_zeroed(member, _past):
     overwrite(member / "snap/db", leaves(member)[30] * PAGE, bytes(PAGE))
 
 
+def old_leaf_moved_to_the_end(member, _past):
+    """No damage: the same tree, with an old leaf on a new last page, as after many rewrites."""
+    path, leaf = member / "snap/db", leaves(member)[30]
+    content, end = path.read_bytes(), facts_of(path).size // PAGE
+    overwrite(path, end * PAGE, struct.pack("<Q", end) + content[leaf * PAGE + 8 : (leaf + 1) * PAGE])
+    for page in (page * PAGE for page, is_leaf in key_pages(path) if not is_leaf):
+        for at in range(page + 24, page + 24 + 16 * content[page + 10], 16):
+            if content[at : at + 8] == struct.pack("<Q", leaf):
+                overwrite(path, at, struct.pack("<Q", end))
+    for at in (16, PAGE + 16):
+        meta = content[at : at + 40] + struct.pack("<Q", end + 1) + content[at + 48 : at + 56]
+        overwrite(path, at, meta + struct.pack("<Q", bbolt.fnv64a(meta)))
+
+
 def metas_zeroed(member, _past):
     overwrite(member / "snap/db", 0, bytes(2 * PAGE))
 
@@ -201,6 +265,10 @@ def slightly_behind(member, past):
 
 def database_deleted(member, _past):
     (member / "snap/db").unlink()
+
+
+def database_truncated(member, _past):
+    os.truncate(member / "snap/db", facts_of(member / "snap/db").size // 2)
 
 
 def database_emptied(member, _past):

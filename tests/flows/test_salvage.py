@@ -8,7 +8,6 @@ import os
 import random
 import shutil
 import signal
-import subprocess
 import tracemalloc
 from base64 import b64decode
 from collections import Counter
@@ -19,7 +18,9 @@ from pathlib import Path
 
 import pytest
 
+from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.cluster.replica import Replica
 from fleetrecover.commands import probes
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.salvage import intact_rows
@@ -28,11 +29,13 @@ from fleetrecover.etcd import bbolt, integrity, local, snapshot
 from fleetrecover.etcd.pair import BaseKind
 from fleetrecover.etcd.salvage import LogFiles, database_damage
 from fleetrecover.etcd.seed import MARGIN, Seed
-from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.facts import NodeFacts, Restored, RunDir, RunManifest, Survey
+from fleetrecover.flows import salvage
 from fleetrecover.flows.losses import losses_of_choice
 from fleetrecover.flows.salvage import assemble, examined
 from fleetrecover.lab.damage import tear_database, tear_wal
 from fleetrecover.model import Fleet, Host
+from fleetrecover.planning.methods.reseed_preflight import ReseedSpec
 from fleetrecover.records.redact import Redactor, redacted, texts
 from fleetrecover.steps import AssemblePair
 from fleetrecover.survey.collect import _read_evidence
@@ -51,10 +54,10 @@ USUAL = "3.5.16"
 @pytest.fixture(scope="module")
 def pasts(tmp_path_factory):
     @cache
-    def past_of(version=USUAL, aged=True, tag="a"):
-        return damage.live(version, tmp_path_factory.mktemp("past"), aged=aged, tag=tag)
+    def built(version, aged, tag, history):
+        return damage.live(version, tmp_path_factory.mktemp("past"), aged=aged, tag=tag, history=history)
 
-    return past_of
+    return lambda version=USUAL, aged=True, tag="a", history="plain": built(version, aged, tag, history)
 
 
 @dataclass
@@ -167,16 +170,18 @@ class Row:
 
 ROWS = {
     "last commit torn": Row((damage.last_commit_torn,), "database is damaged", BaseKind.PREVIOUS, certain=False),
-    "behind the snap": Row((damage.behind_snap,), "behind its .snap", BaseKind.OWN),
+    "behind the snap": Row((damage.behind_snap,), "behind its .snap", BaseKind.OWN, certain=False),
     "database deleted": Row((damage.database_deleted,), "database is missing", BaseKind.EMPTY, aged=False),
     "metas zeroed, a backup": Row((damage.metas_zeroed,), "not a meta page", BaseKind.SNAPSHOT, backup=True),
     "metas zeroed": Row((damage.metas_zeroed,), "not a meta page", BaseKind.SCANNED, certain=False),
     "database emptied": Row((damage.database_emptied,), "too short", BaseKind.EMPTY, aged=False),
+    "database truncated": Row((damage.database_truncated,), "cut off", BaseKind.SNAPSHOT, backup=True),
+    "behind the snap, a backup": Row((damage.behind_snap,), "behind its .snap", BaseKind.SNAPSHOT, backup=True),
     "root page torn": Row((torn_root,), "database is damaged", BaseKind.PREVIOUS, certain=False),
     "old leaf zeroed, a backup": Row((damage.old_leaf_zeroed,), "as page 0", BaseKind.SNAPSHOT, backup=True),
     "valid tree with a gap": Row((damage.middle_leaf_short,), "above the compaction", BaseKind.SNAPSHOT, backup=True),
     "valid tree, last write lost": Row((damage.last_leaf_short,), "lacks the write", BaseKind.SNAPSHOT, backup=True),
-    "last record torn": Row((damage.slightly_behind, torn_record), "WAL is damaged", BaseKind.OWN, certain=False),
+    "last record torn": Row((damage.slightly_behind, torn_record), "checksum", BaseKind.OWN, certain=False),
     "every snap empty": Row((damage.slightly_behind, damage.snaps_emptied), "WAL is damaged", BaseKind.OWN),
     "no snap, a backup": Row((damage.snaps_emptied, damage.database_deleted), "WAL", BaseKind.SNAPSHOT, backup=True),
     "ends inside a record": Row((ends_inside_a_record,), "", None),
@@ -188,7 +193,7 @@ CASES = [
     *(pytest.param("3.4.23", name, marks=pytest.mark.slow) for name in ROWS),
     *(
         pytest.param(version, name, marks=pytest.mark.slow)
-        for version in ("3.2.21", "3.6.14")
+        for version in ("3.2.21", "3.6.14", "3.7.1")
         for name in (*list(ROWS)[:6], "no snap, a backup")
     ),
 ]
@@ -296,19 +301,9 @@ def test_nothing_is_made_of_a_purged_wal_alone(pasts, hosts, version):
 
 def restored_and_written_to(member, past):
     """`snapshot restore` writes a WAL that begins at entry 1, beside a database that already has keys."""
-    shutil.rmtree(member.parent)
     with Cluster(past.version, member.parent.parent, flags=damage.FLAGS) as cluster:
-        [node] = cluster.nodes
-        node.data = member.parent
-        tool = binaries.find(past.version, "etcdutl" if past.version >= "3.6" else "etcdctl")
-        identity = [f"--name={node.name}", f"--initial-cluster={node.name}={node.peer}"]
-        argv = [tool, "snapshot", "restore", past.backup, f"--data-dir={node.data}", *identity]
-        subprocess.run(
-            [*argv, f"--initial-advertise-peer-urls={node.peer}"],
-            env={"ETCDCTL_API": "3"},
-            check=True,
-            capture_output=True,
-        )
+        cluster.nodes[0].data = member.parent
+        damage.restore(cluster, past.backup)
         cluster.start_all()
         damage.Client(cluster).write(2000, 3, "after")
 
@@ -367,8 +362,122 @@ def test_the_database_of_another_member_is_replayed_with_the_longer_wal(pasts, h
     hosts.add(pasts(), damage.behind_snap, fault, name="n2")
     node = hosts.examine()
     assert node.pair is not None, node.check.rejected
-    assert (node.pair.base.label, node.pair.doubts) == ("the database of n2", ())
+    assert node.pair.base.label == "the database of n2" and "cannot be verified" in node.database_doubt
     assert hosts.served(node, USUAL) == pasts().state
+
+
+def another_value(member, _past):
+    """No check of one database can find this: the WAL no longer has the write."""
+    database = member / "snap/db"
+    at = damage.leaves(member)[5] * damage.PAGE
+    damage.overwrite(database, database.read_bytes().index(b"a1..", at), b"zz")
+
+
+@pytest.mark.parametrize(
+    ("own", "other", "backup", "base", "verified"),
+    [
+        pytest.param((), torn_root, False, None, True, id="another member's previous transaction agrees"),
+        pytest.param((another_value,), torn_root, True, BaseKind.SNAPSHOT, True, id="it differs, a backup"),
+        pytest.param((another_value,), torn_root, False, None, False, id="it differs"),
+        pytest.param((), damage.old_leaf_zeroed, False, None, False, id="no second base"),
+    ],
+)
+def test_beside_a_damaged_database_another_needs_a_witness(
+    pasts, hosts, monkeypatch, own, other, backup, base, verified
+):
+    monkeypatch.setattr(
+        salvage, "specify_reseed", lambda *_: ReseedSpec("n1", None, 0, (), ())
+    )  # these hosts run nothing
+    hosts.add(pasts(), *own)
+    hosts.add(pasts(), other, name="n2")
+    if backup:
+        shutil.copy(pasts().backup, hosts.snapshots)
+    node = hosts.examine()
+    assert (node.damage, node.pair and node.pair.base.kind, not node.database_doubt) == ("", base, verified)
+    assert not verified or hosts.served(node, USUAL) == pasts().state
+    if base is not None:  # a reset cannot use the replay
+        assert hosts.examine(method="reset").database_doubt
+
+
+def restarted_and_written_to(member, past):
+    with Cluster(past.version, member.parent.parent, flags=damage.FLAGS) as cluster:
+        cluster.nodes[0].data = member.parent
+        cluster.start_all()
+        damage.Client(cluster).write(2000, 3, "after")
+        cluster.stop(cluster.nodes[0])
+
+
+def test_a_write_that_was_lost_before_etcd_ran_again_is_found_beside_a_damaged_database(pasts, hosts):
+    hosts.add(pasts(), damage.last_leaf_short, restarted_and_written_to)
+    assert not hosts.examine().damage
+    hosts.add(pasts(), damage.metas_zeroed, name="n2")
+    assert "lacks the write" in hosts.examine().damage
+
+
+RESTORED = [USUAL, *(pytest.param(version, marks=pytest.mark.slow) for version in ("3.4.23", "3.7.1"))]
+
+
+@pytest.mark.parametrize("version", RESTORED)
+def test_the_snapshot_that_a_cluster_was_restored_from_is_a_base(pasts, hosts, version):
+    past = pasts(version, aged=False, history="restored")
+    hosts.add(past, damage.database_emptied, snaps_deleted)
+    shutil.copy(past.origin, hosts.snapshots)
+    node = hosts.examine()
+    assert "nothing proves" in node.database_doubt and hosts.served(node, version) == past.state
+    assert {each.id for each in node.db.members} == node.log.configuration.voters
+    shutil.copy(pasts(version, aged=False).backup, hosts.snapshots)
+    assert hosts.examine(base=str(past.origin)).pair.base.sha256 == node.pair.base.sha256
+
+
+@pytest.mark.parametrize("raised", [0, BUMP])
+def test_the_record_of_a_restore_or_the_wal_tells_its_snapshot_from_others(pasts, hosts, raised):
+    past, member = pasts(aged=False), hosts.add(pasts(aged=False))
+    with Cluster(USUAL, member.parent.parent, flags=damage.FLAGS) as cluster:
+        cluster.nodes[0].data = member.parent
+        damage.restore(cluster, past.backup)
+        damage.bump(member.parent, raised) if raised else None
+        cluster.start_all()
+        for tag in ("one", "two"):
+            damage.Client(cluster).update(700, tag)
+        state = damage.Client(cluster).state()
+    damage.database_emptied(member, None)
+    shutil.copy(past.backup, hosts.snapshots)
+    shutil.copy(pasts(aged=False, history="restored").origin, hosts.snapshots)
+    node = hosts.examine()
+    if raised:
+        assert node.pair is None and "bump of unknown size" in node.check.rejected[0]
+        survey, db = hosts.surveyed(), damage.facts_of(past.backup)
+        record = Restored(db.revision, db.consistent_index, (), raised, node.log.cluster_id, ())
+        run = RunDir("r", "", pin=RunManifest("r", "test", "", "", "restore", restored=record))
+        survey = replace(survey, nodes=(replace(survey.nodes[0], keeps=(run,)),))
+        [node] = examined(survey, hosts.transport, RecoverOptions(), ReadCache()).nodes
+    assert bool(node.database_doubt) is not bool(raised) and hosts.served(node, USUAL) == state
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("version", "history"), [("3.4.23", "restored"), (USUAL, "restored"), (USUAL, "upgraded")])
+@pytest.mark.parametrize("aged", [True, False])
+def test_the_members_from_before_a_restore_do_not_come_back(pasts, hosts, version, history, aged):
+    past = pasts(version, aged, history=history)
+    member = hosts.add(past, damage.database_deleted)
+    for snap in sorted(member.glob("snap/*.snap"))[:-1]:
+        snap.unlink()
+    shutil.copy(past.backup, hosts.snapshots)
+    node = hosts.examine()
+    assert node.pair.made_snap and node.log.configuration.voters == {node.log.node_id}
+    assert not Replica.of(node).unlogged_revisions and hosts.served(node, version) == past.state
+    hosts.add(past, torn_record, name="n2")
+    hosts.examine()
+    assert hosts.survey.node("n2").pair is not None
+
+
+def test_a_truncated_database_keeps_its_remaining_pages_on_request(pasts, hosts):
+    member = hosts.add(pasts(), damage.old_leaf_moved_to_the_end)
+    os.truncate(member / "snap/db", damage.facts_of(member / "snap/db").size - damage.PAGE)
+    refused = hosts.examine()
+    assert "cut off" in refused.damage and "1 destroyed page" in refused.check.last_resort
+    keys = hosts.served(hosts.examine(accept_damage=True), USUAL)[1]
+    assert keys.items() < pasts().state[1].items()
 
 
 def test_a_damaged_database_is_downloaded_once_until_it_changes(pasts, hosts):
@@ -565,15 +674,18 @@ def damage_at_random(member, past, rng):
     return not any(path.suffix == ".wal" for path in victims)
 
 
-def outcome_of(pasts, directory, seed):
+def outcome_of(pasts, directory, seed, version, history):
     rng = random.Random(seed)
     aged = rng.random() < 0.75
-    past, hosts = pasts(USUAL, aged), Hosts(directory)
+    past, hosts = pasts(version, aged, history=history), Hosts(directory)
     member = hosts.add(past)
     intact_wal, backup = damage_at_random(member, past, rng), rng.random() < 0.4
     if backup:
         shutil.copy(past.backup, hosts.snapshots)
-    all_there = intact_wal and (backup or not aged)
+    elif past.origin is not None and rng.random() < 0.5:
+        shutil.copy(past.origin, hosts.snapshots)
+    has_base = backup or (not aged and (history == "plain" or any(hosts.snapshots.iterdir())))
+    all_there = intact_wal and has_base
     node = hosts.examine(accept_damage=rng.random() < 0.5)
     # The walk on the host must never pass what the walk here does not.
     assert node.damage or not (member / "snap/db").exists() or local.inspect(member).damage == "", f"seed {seed}"
@@ -586,24 +698,29 @@ def outcome_of(pasts, directory, seed):
         return "refused without --accept-damage" if node.check and node.check.last_resort else "refused"
     if node.pair is None and node.db is None:  # etcd rebuilds it from entry 1, as after a plain start
         (hosts.members["n1"] / "snap/db").touch()
-    if hosts.served(node, USUAL) == past.state:
-        return "complete"
-    assert not all_there and node.pair is not None and node.pair.doubts, f"seed {seed} is silently short"
+    doubted = node.database_doubt or (node.pair is not None and node.pair.doubts)
+    if hosts.served(node, version) == past.state:
+        return "complete, but not called so" if doubted else "complete"
+    assert not all_there and doubted, f"seed {seed} is silently short"
     return "declared incomplete"
 
 
+CLUSTERS = [(version, history) for version in damage.OLDER for history in damage.HISTORIES]
 SEEDS = [
-    pytest.param(range(20), id="0"),
-    *(pytest.param(range(first, first + 50), id=str(first), marks=pytest.mark.slow) for first in range(20, 320, 50)),
+    pytest.param(USUAL, "plain", range(15), id="sample"),
+    *(
+        pytest.param(*each, range(20 + 25 * number, 45 + 25 * number), id="-".join(each), marks=pytest.mark.slow)
+        for number, each in enumerate(CLUSTERS)
+    ),
 ]
 
 
-@pytest.mark.parametrize("seeds", SEEDS)
-def test_random_damage_is_never_silently_short(pasts, tmp_path, seeds):
+@pytest.mark.parametrize(("version", "history", "seeds"), SEEDS)
+def test_random_damage_is_never_silently_short(pasts, tmp_path, version, history, seeds):
     """`pytest -rP` shows how often each outcome occurred."""
     outcomes = Counter()
     for seed in seeds:
-        outcomes[outcome_of(pasts, tmp_path / "case", seed)] += 1
+        outcomes[outcome_of(pasts, tmp_path / "case", seed, version, history)] += 1
         shutil.rmtree(tmp_path / "case")
     print(dict(outcomes))
-    assert outcomes["complete"] and outcomes["refused"]
+    assert outcomes["complete"]

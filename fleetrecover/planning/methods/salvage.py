@@ -18,7 +18,8 @@ from fleetrecover.steps import AssemblePair, Stage, stage
 def salvage_method(ctx: PlanContext, reseed: ReseedSpec | Sequence[Refusal]) -> Method:
     """Return the method for a damaged survivor. Raises Refused unless its pair can be reseeded: a reset copies the damage."""
     survivor, run = ctx.survivor_node, ctx.open_run
-    damaged, pinned = _("{node}'s {damage}", node=survivor.name, damage=survivor.damage), run is not None and run.pinned
+    damaged = _("{node}'s {damage}", node=survivor.name, damage=survivor.damage or _("database is unverified"))
+    pinned = run is not None and run.pinned
     undo = _("`fleetrecover undo`, then `fleetrecover recover`")
     if survivor.pair is None:
         raise Refused(

@@ -43,7 +43,7 @@ def choose_method(ctx: PlanContext, *, survivor_is_fixed: bool) -> Method:
         direct=min(routes, quorum(len(heirs)) - 1) if ctx.options.writable_first else routes,
         link=ctx.link.speed,
     )
-    if survivor.damage:
+    if survivor.damage or survivor.pair is not None:
         method = salvage_method(ctx, reseed)
     else:
         own = own_container(ctx.survey, survivor)
