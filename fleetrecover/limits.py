@@ -255,7 +255,7 @@ LONGEST_ELECTIONS = 25.0
 
 TELL_AFTER = 2.0
 """Until a wait is reported."""
-TELL_AGAIN = 10.0
+TELL_AGAIN = 30.0
 """Until it is reported again."""
 TELL_TICK = 0.25
 """The interval between checks for waits to report."""

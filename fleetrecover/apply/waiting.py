@@ -45,9 +45,9 @@ def wait(driver: Driver, probe: Callable[[], T | None], *, what: str, timeout: f
 
     def tell(seen: str) -> None:
         nonlocal told
-        if driver.clock() - told >= limits.TELL_AGAIN:
+        if seen and driver.clock() - told >= limits.TELL_AGAIN:  # the wait itself is reported with its step
             told = driver.clock()
-            lost = formatted("; {}", seen) if seen else ""
+            lost = formatted("; {}", seen)
             driver.events.note(
                 _(
                     "waiting for {subject} ({details:.0f} s elapsed, timeout {timeout:g} s){lost}",

@@ -139,6 +139,7 @@ def connected(fleet: Fleet, asked: Sequence[str]) -> Iterator[Transport]:
     from fleetrecover.remote import open_transport
 
     sweep()
+    settings.waits.verbose = settings.verbose
     settings.waits.watch()
     inner = open_transport(fleet, [host for host in fleet.hosts if host.name in asked])
     transport = PatientTransport(inner, settings.waits, fleet.ssh.connect_timeout)

@@ -100,14 +100,14 @@ def _headline(found: Picture, stage: Stage) -> str:
 def _line(node: str, found: Picture, now: float, *, stepping: bool) -> Line:
     own = [wait for wait in found.open if wait.node == node]
     step = next((wait for wait in own if wait.step), None)
-    moving = next((wait for wait in own if wait.moved), None)
+    moving = next((wait for wait in own if wait.moving), None)
     first = step or moving or next((wait for wait in own if not stepping), None)
     if first is None:
         return Line(node, _idle(node, found, stepping=stepping))
     since = now - first.begun
     if moving is None and 0 < since <= first.connect:
         return Line(node, _("no answer yet: connecting"), _since(since, first.connect), since)
-    does = first.step or _("running {asked}", asked=first.asked)
+    does = first.step or first.asked
     return Line(
         node, does, _since(since, first.limit) if moving is None else _bytes(moving, since, now), max(since, 0.001)
     )

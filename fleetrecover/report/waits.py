@@ -1,8 +1,8 @@
 """Track what the program is waiting for, for the live view, for plain progress lines and for the Ctrl-C message.
 
-A step or a remote command is registered when it starts. After `TELL_AFTER` seconds it is reported once, with its node
-and time limit. Its end is then reported too, unless the step's own result line does that. While the live view is shown,
-only nodes that did not respond are reported.
+A step or a remote command is registered when it starts. The live view shows it as a line that updates. Without a view it
+gets a line after `TELL_AFTER` seconds and then every `TELL_AGAIN`; a node's commands share those lines. Only `verbose` names
+the commands, and says when a slow node answered.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ ANSWERED = _("it answered")
 class Wait:
     """An operation in progress. `step` is the step's display name, or empty for a plain remote command.
 
-    - `text` is the line that reports it, and `asked` names the commands that were sent.
+    - `text` is the line that reports it, and `asked` is the live view's shorter form.
     - `limit` is in seconds; None means no limit while data is flowing.
     - `connect` is the connection timeout, or 0 if the node has already responded.
     - `moved` counts the bytes transferred so far, out of `whole`, which is 0 if unknown.
@@ -49,7 +49,12 @@ class Wait:
     connect: float = 0.0
     moved: int = 0
     whole: int = 0
-    reported: float = 0.0  # when a plain line last gave the progress
+    reported: float = 0.0  # when it last had a plain line
+
+    @property
+    def moving(self) -> bool:
+        """Whether bytes are being transferred. The command may go on after the last, for example to verify them."""
+        return self.moved > 0 and not 0 < self.whole <= self.moved
 
 
 def seconds_left(wait: Wait, now: float) -> float:
@@ -94,6 +99,8 @@ class Waits:
         self.view: View | None = None
         self.plan: tuple[str, ...] = ()
         self.undoable = True  # whether an interruption may offer `undo`
+        self.verbose = False
+        self._said: dict[tuple[str, str], float] = {}  # when a node last had a line of each kind
         self._open: dict[int, Wait] = {}
         self._last: dict[str, str] = {}
         self._stage: Stage | None = None
@@ -169,7 +176,8 @@ class Waits:
                 self._last[wait.node] = how
             if not self._open:
                 self._some.clear()
-        if wait.told and how and not (how == ANSWERED and self.seen):
+            news = (self.verbose and not self.seen) if how == ANSWERED else self._is_due(wait.node, how)
+        if wait.told and how and news:
             self._say(
                 _(
                     "   · {node}: {method} after {clock:.1f} s",
@@ -179,27 +187,44 @@ class Waits:
                 )
             )
 
+    def _is_due(self, node: str, kind: str) -> bool:
+        """Return whether the node may have another line of that kind, and if so count it as said."""
+        last = self._said.get((node, kind))
+        due = self.verbose or last is None or self.clock() - last >= limits.TELL_AGAIN
+        if due:
+            self._said[node, kind] = self.clock()
+        return due
+
     def tick(self) -> None:
-        """Report the waits that have become slow. Plain commands are reported only while no step is running."""
+        """Report the waits that are slow. While a step is running, its commands only add their progress to its line."""
+        lines = []
         with self._lock:
-            busy = any(wait.step for wait in self._open.values())
-            late = [w for w in self._open.values() if not w.told and self.clock() - w.begun >= limits.TELL_AFTER]
-            tell = [wait for wait in late if wait.step or not busy]
-            for wait in tell:
-                wait.told = True
-            now = self.clock()
-            moving = [w for w in self._open.values() if w.moved and w.whole and now - w.begun >= limits.TELL_AFTER]
-            moving = [wait for wait in moving if not wait.reported or now - wait.reported >= limits.TELL_AGAIN]
-            for wait in moving:
-                wait.reported = now
-        if self.seen:
-            return
-        for wait in tell:
-            self._say(formatted("   … {}: {}", wait.node, wait.text))
-        for wait in moving:
-            done, whole, left = min(wait.moved, wait.whole) / 1e6, wait.whole / 1e6, seconds_left(wait, now)
-            progress = _("{done:,.0f} of {whole:,.0f} MB, {seconds:.0f} s left", done=done, whole=whole, seconds=left)
-            self._say(f"   … {wait.node}: " + progress)
+            now, waits = self.clock(), tuple(self._open.values())
+            for wait in self.steps() or waits:
+                since = now - wait.begun
+                if since < limits.TELL_AFTER or (wait.told and now - wait.reported < limits.TELL_AGAIN):
+                    continue
+                if not (wait.step or wait.told or self._is_due(wait.node, "")):
+                    continue
+                text = wait.text
+                if moving := next(
+                    (each for each in waits if each.node == wait.node and each.whole and each.moving), None
+                ):
+                    sizes = {
+                        "done": moving.moved / 1e6,
+                        "whole": moving.whole / 1e6,
+                        "seconds": seconds_left(moving, now),
+                    }
+                    text = formatted(
+                        "{}: {}", wait.step or text, _("{done:,.0f} of {whole:,.0f} MB, {seconds:.0f} s left", **sizes)
+                    )
+                elif wait.told:
+                    text = _("{text} ({seconds:.0f} s elapsed)", text=text, seconds=since)
+                wait.told, wait.reported = True, now
+                self._said[wait.node, ""] = now
+                lines.append(formatted("   … {}: {}", wait.node, text))
+        for line in () if self.seen else lines:
+            self._say(line)
 
     def steps(self) -> tuple[Wait, ...]:
         """Return the running steps, in the order in which they started."""
@@ -238,6 +263,7 @@ class PatientTransport:
                 _("{commands}, timeout {limit:.0f} s", commands=_names(commands), limit=limit),
                 _names(commands),
                 limit,
+                transfer=False,
             ) as wait,
             self._measured(host, commands, wait),
         ):
@@ -328,9 +354,15 @@ class PatientTransport:
             ended.set()
 
     @contextmanager
-    def _waiting(self, host: Host, what: str, asked: str, limit: float | None) -> Iterator[Wait]:
+    def _waiting(
+        self, host: Host, what: str, asked: str, limit: float | None, *, transfer: bool = True
+    ) -> Iterator[Wait]:
         connect = _("at most {connect:g} s for a connection", connect=self._connect)
         text = _("still collecting state: {subject} ({connect})", subject=what, connect=connect)
+        if not self._waits.verbose:
+            text = asked = _("transferring data") if transfer else _("collecting state")
+        else:
+            asked = _("running {asked}", asked=asked)
         most = None if limit is None else limit + self._connect
         key = self._waits.begin(host.name, text, asked=asked, limit=most, connect=self._connect)
         how = _("no response")

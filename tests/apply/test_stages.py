@@ -299,12 +299,12 @@ def test_what_may_have_been_done_is_looked_at_before_it_is_tried_again(bench: Be
 
 def test_it_is_told_at_once_and_then_now_and_then_what_is_waited_for(bench: Bench) -> None:
     """For as long as it may take, and no longer."""
-    assert (limits.TELL_AGAIN, limits.BUSY) == (10, 3)
-    bench.transport.script("etcd1", "keep-data", failed(BUSY, "busy: copy, at most 30 s more"))
+    assert (limits.TELL_AGAIN, limits.BUSY) == (30, 3)
+    bench.transport.script("etcd1", "keep-data", failed(BUSY, "busy: copy, at most 90 s more"))
     assert isinstance(bench.applier.step(keep(1)).error, OutcomeUnknown)
     waited = [note.partition("to exit (")[2].partition(" elapsed")[0] for note in bench.seen.of("note")]
-    assert waited[:3] == ["0 s", "12 s", "24 s"]
-    assert bench.written("unknown")[0]["error"].endswith("(copy) is still running there after 30 s")
+    assert waited[:3] == ["0 s", "30 s", "60 s"]
+    assert bench.written("unknown")[0]["error"].endswith("(copy) is still running there after 90 s")
 
 
 @pytest.mark.parametrize(

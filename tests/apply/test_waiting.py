@@ -72,20 +72,16 @@ def test_one_that_was_just_started_is_given_little_time_at_each_look(bench: Benc
     assert given == [limits.STATUS_SOON + more, limits.STATUS_SOON + more, limits.STATUS + more]
 
 
-def test_a_long_wait_is_told_now_and_then_with_what_was_seen(bench: Bench) -> None:
+def test_a_long_wait_reports_the_error_that_it_keeps_seeing(bench: Bench) -> None:
     lost = Unreachable("etcd1", "refused")
 
     def look() -> bool:
-        if 15 < bench.now < 25:
+        if 15 < bench.now < 35:
             raise lost
         return bench.now > 35
 
     wait(bench.applier, look, what="it", timeout=60, host="etcd1")
-    assert notes(bench) == [
-        "waiting for it (10 s elapsed, timeout 60 s)",
-        "waiting for it (20 s elapsed, timeout 60 s); etcd1: refused",
-        "waiting for it (30 s elapsed, timeout 60 s)",
-    ]
+    assert notes(bench) == ["waiting for it (30 s elapsed, timeout 60 s); etcd1: refused"]
 
 
 @pytest.mark.parametrize(("ticks", "megabytes", "ends"), [(200, 4000, None), (2, 4000, 60), (200, 100, 120)])
@@ -230,9 +226,9 @@ def test_a_change_that_is_refused_for_long_is_told_now_and_then(bench: Bench) ->
     bench.transport.script("etcd1", "member-remove", refuses)
     with pytest.raises(CommandFailed, match="unhealthy cluster"):
         bench.applier.do(REMOVE)
-    told = "retrying (12 s elapsed, timeout 90 s): etcd1: member-remove: Error: etcdserver: unhealthy cluster"
+    told = "retrying (32 s elapsed, timeout 90 s): etcd1: member-remove: Error: etcdserver: unhealthy cluster"
     assert notes(bench)[0] == told
-    assert [note.split()[1] for note in notes(bench)] == ["(12", "(24", "(36", "(48", "(60", "(72", "(84"]
+    assert [note.split()[1] for note in notes(bench)] == ["(32", "(64"]
 
 
 # --- what it said ---

@@ -27,7 +27,7 @@ OURS = set(words("… and more hosts, host, of them busy MB min s"))
 
 
 def asked(node: str, begun: float = 0.0, **more: object) -> Wait:
-    return Wait(node, "", begun, asked="machine, containers", limit=60.0, **more)  # type: ignore[arg-type]
+    return Wait(node, "", begun, asked="running machine, containers", limit=60.0, **more)  # type: ignore[arg-type]
 
 
 def test_a_look_says_who_has_answered_and_how_long_the_others_may_take() -> None:

@@ -1,4 +1,4 @@
-"""What takes longer than a moment is told once, with its node and limit; and its end. The clock is a number."""
+"""What takes longer than a moment gets a line, and another every 30 s. The clock is a number."""
 
 from __future__ import annotations
 
@@ -34,10 +34,11 @@ class Clock:
 class Told:
     """Waits, their clock, and the lines that were said."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, verbose: bool = False) -> None:
         self.clock = Clock()
         self.lines: list[str] = []
         self.waits = Waits(self.lines.append, self.clock)
+        self.waits.verbose = verbose
 
     def after(self, seconds: float) -> list[str]:
         self.clock.now += seconds
@@ -53,8 +54,8 @@ def test_what_is_over_in_a_moment_is_not_told() -> None:
     assert told.after(60) == []
 
 
-def test_what_takes_longer_is_told_once_and_so_is_its_end() -> None:
-    told = Told()
+def test_verbose_output_reports_when_a_slow_node_answered() -> None:
+    told = Told(verbose=True)
     key = told.waits.begin("etcd1", "no answer yet")
     assert told.after(limits.TELL_AFTER) == ["   … etcd1: no answer yet"]
     assert len(told.after(10)) == 1
@@ -74,7 +75,7 @@ def test_a_long_copy_is_reported_with_its_bytes_and_the_time_left(monkeypatch, t
         try:
             while not any(wait.moved >= 3_000_000 for wait in told.waits.picture().open):
                 time.sleep(0.02)
-            assert told.after(10)[-1] == "   … etcd1: 3 of 12 MB, 30 s left"
+            assert told.after(10)[-1] == "   … etcd1: collecting state: 3 of 12 MB, 30 s left"
         finally:
             go_on.touch()
 
@@ -135,7 +136,7 @@ HOST = Host("etcd1", "192.0.2.1")
 
 
 def test_a_node_that_takes_its_time_is_named_with_the_limits() -> None:
-    told = Told()
+    told = Told(verbose=True)
     patient = PatientTransport(Slow(told, 3.0, {"etcd1": {"*": b""}}), told.waits, 10)
     patient.batch(HOST, [Command("machine", "", timeout=20), Command("containers", "", timeout=30)])
     assert told.lines == [
@@ -145,6 +146,25 @@ def test_a_node_that_takes_its_time_is_named_with_the_limits() -> None:
     told.lines.clear()
     patient.upload(HOST, Command("load", "", timeout=60), io.BytesIO(b"x"))
     assert "the upload (load), at most 60 s" in told.lines[0]
+
+
+def test_many_slow_commands_share_one_line_every_30_seconds() -> None:
+    told = Told()
+    patient = PatientTransport(Slow(told, 3.1, {"etcd1": {"*": b""}}), told.waits, 10)
+    for __ in range(30):
+        patient.batch(HOST, [Command("machine", "")])
+    assert told.lines == ["   … etcd1: collecting state"] * 3
+
+
+def test_a_finished_transfer_names_the_step_that_goes_on() -> None:
+    told = Told()
+    told.waits.begin("etcd1", "stage the data, at most 90 s", step="stage the data")
+    told.waits.begin("etcd1", "transferring data")
+    told.waits.moved(5_000_000, 10_000_000)
+    assert told.after(10) == ["   … etcd1: stage the data: 5 of 10 MB, 10 s left"]
+    told.waits.moved(10_000_000)
+    assert told.after(29)[1:] == []
+    assert told.after(1)[1:] == ["   … etcd1: stage the data, at most 90 s (40 s elapsed)"]
 
 
 def test_one_that_never_answers_has_its_end_told_too() -> None:
