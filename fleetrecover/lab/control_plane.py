@@ -58,10 +58,20 @@ def start(lab: HostAccess) -> None:
     """Start the control plane on a healthy etcd, and wait until the API server is ready."""
     spec = lab.state.hosts[0]
     files = _issue_certificates(lab.state)
+    folder = lab.state.path / "pki"
+    admin = {"client-certificate": str(folder / "api-admin.pem"), "client-key": str(folder / "api-admin-key.pem")}
+    host.write_private(
+        kubeconfig_path(lab.state), _kubeconfig(spec, {"certificate-authority": str(folder / "api-ca.pem")}, admin)
+    )
     if spec.runtime == "docker":
         _start_containers(lab, spec, files)
     else:
         _start_static_pods(lab, spec, files)
+
+
+def kubeconfig_path(state: LabState) -> Path:
+    """Return the administrator's kubeconfig, for kubectl on this machine."""
+    return state.path / "kubeconfig"
 
 
 def client(state: LabState) -> ApiClient:

@@ -66,6 +66,8 @@ def up(
     kubernetes_version: KubernetesVersion = "",
 ) -> None:
     """Build hosts and a healthy cluster; print the path of its hosts.toml."""
+    from fleetrecover.lab.control_plane import kubeconfig_path
+
     version = version_of(etcd, etcd_binaries)
     lab = rehearsal.Lab.up(
         name,
@@ -80,6 +82,7 @@ def up(
     for line in (
         "next:",
         f"  export FLEETRECOVER_INVENTORY={lab.inventory}",
+        *([f"  export KUBECONFIG={kubeconfig_path(lab.state)}"] if kubernetes_version else []),
         "  fleetrecover diagnose",
         _("then break it and recover it:"),
         f"  fleetrecover lab break {lab.hosts[-1].name} wipe --name {name}",
