@@ -68,12 +68,31 @@ class Server:
 
     `directory` is the path of its `server` directory. `authority` is the SHA-256 of the etcd CA certificate there, or
     empty. `token_source` is where the server finds its token: "settings", "disk" (only `server/token`) or "nowhere".
+    `config` is its configuration file, and `joining` whether a run has added its settings for a join there. `api_port` is 0
+    without an API server. `architecture` is the host's, as `uname -m` prints it.
     """
 
     program: str
     directory: str
     authority: str
     token_source: str
+    config: str = ""
+    joining: bool = False
+    join_port: int = 0
+    api_port: int = 0
+    snapshots: str = ""
+    architecture: str = ""
+    has_etcdctl: bool = True
+
+
+@dataclass(frozen=True)
+class Binaries:
+    """The programs in `[etcd] binaries` on the bastion. `version` is empty if they cannot run there."""
+
+    names: tuple[str, ...] = ()
+    version: str = ""
+    architecture: str = ""
+    problem: str = ""
 
 
 @dataclass(frozen=True)
@@ -82,7 +101,8 @@ class Container:
 
     `spec` and `config` are None if the container has a setting that cannot be reproduced, or if etcd's settings cannot
     be determined; `spec_problem` then names the setting. `endpoint` and `tls` are for running etcdctl inside the
-    container. `forced` means that it has --force-new-cluster. `data_path` is its data directory on the host.
+    container. `forced` means that it has --force-new-cluster. `data_path` is its data directory on the host. The `state`
+    "starting" is that of a k3s or RKE2 service that runs, but has no etcd listening; k3s hangs so on a damaged database.
     """
 
     id: str
@@ -134,7 +154,7 @@ class Container:
     @property
     def running(self) -> bool:
         """Whether its process can write to the data directory, now or at any moment without being started."""
-        return self.state in ("running", "restarting", "paused")
+        return self.state in ("running", "restarting", "paused", "starting")
 
     @property
     def armed(self) -> bool:
@@ -744,6 +764,7 @@ class Survey:
     decided: Mapping[str, tuple[int, int]] = field(default_factory=dict)
     same_content: frozenset[str] = frozenset()  # under the alarm CORRUPT: the hosts whose equal content is kept
     content_hashes: Mapping[str, int | None] = field(default_factory=dict)  # by host, unless those hosts are a quorum
+    binaries: Binaries | None = None
 
     @cached_property
     def answers(self) -> dict[Hashable, Any]:

@@ -40,6 +40,7 @@ class EtcdSettings:
     """`[etcd]` of the inventory; the defaults are RKE1's.
 
     `runtime` is what runs etcd ("docker", "podman", "systemd" or "static-pod"), `unit` the name of its systemd unit.
+    `binaries` is a directory on the bastion with etcd's programs, for k3s and RKE2 servers.
     """
 
     container: str = "etcd"
@@ -49,6 +50,12 @@ class EtcdSettings:
     unit: str | None = None
     user: str | None = None  # for etcd's own authentication; only the transport knows the password
     password_file: Path | None = None
+    binaries: Path | None = None
+
+    @property
+    def distribution(self) -> str:
+        """The program "k3s" or "rke2" if `unit` names the service of one; else empty."""
+        return {"k3s": "k3s", "rke2-server": "rke2"}.get((self.unit or "").removesuffix(".service"), "")
 
 
 @dataclass(frozen=True)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from fleetrecover import steps as s
-from fleetrecover.apply import bump, membership, reseed, restore, start, undo
+from fleetrecover.apply import bump, distributions, membership, reseed, restore, start, undo
 from fleetrecover.apply.actions import check_files, ensure_image, run_actions
 from fleetrecover.apply.driver import Handlers
 from fleetrecover.apply.reset import raise_commit, reset_in_isolation
@@ -28,6 +28,7 @@ RECOVER: Handlers = {
     s.AddMember: membership.add_member,
     s.Join: membership.start_joiner,
     s.Promote: membership.promote,
+    s.Rejoin: distributions.rejoin,
     s.SeedData: reseed.make,
     s.BootSeed: reseed.boot,
     s.ProveSeed: reseed.prove,

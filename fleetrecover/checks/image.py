@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fleetrecover.checks.base import Check, Observed
+from fleetrecover.checks.base import Check, Observed, told
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, codes_of
+from fleetrecover.diagnosis.rules.distributions import NO_BINARIES
 from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.language import N_, _, joined
 from fleetrecover.runtime import manual, runtime_of
@@ -40,7 +41,7 @@ def wanted_images(observed: Observed) -> tuple[str, ...]:
     """Return the distinct images of the hosts' etcd containers."""
     survey = observed.survey
     own = (own_container(survey, node) for node in survey.nodes)
-    return tuple(dict.fromkeys(each.image for each in own if each is not None and each.image))
+    return tuple(dict.fromkeys(each.image for each in own if each is not None and each.image and each.server is None))
 
 
 def find(observed: Observed) -> Iterator[Finding]:
@@ -58,6 +59,7 @@ def find(observed: Observed) -> Iterator[Finding]:
         else:
             yield IMAGE_MISSING.on(node.name, image=own.image, pull=pull)
     yield from _differing(observed)
+    yield from told(observed, [NO_BINARIES.code], Severity.ERROR)
 
 
 def _differing(observed: Observed) -> Iterator[Finding]:

@@ -1,4 +1,4 @@
-"""What a reseed must know about a k3s or RKE2 server besides its etcd data.
+"""What a recovery must know about a k3s or RKE2 server besides its etcd data.
 
 A first server whose disk was lost bootstraps a new cluster as soon as its unit starts, with new certificate
 authorities. Given the old data, it exits at every start because `server/tls` and `server/cred` are "newer than
@@ -9,6 +9,8 @@ datastore". Without those files it restores them from the datastore, which it de
 from __future__ import annotations
 
 from fleetrecover.cluster.instances import own_container
+from fleetrecover.cluster.replica import have_diverged
+from fleetrecover.cluster.versions import image_version, running_version, survivor_version
 from fleetrecover.facts import NodeFacts, Server, Survey
 from fleetrecover.language import _
 
@@ -25,14 +27,26 @@ def server_directory(survey: Survey, node: NodeFacts) -> str:
     return server.directory if server is not None else ""
 
 
+def lacks_binaries(survey: Survey, node: NodeFacts) -> bool:
+    """Return whether the node is a k3s or RKE2 server without etcd's own programs, which neither of them installs."""
+    own = own_container(survey, node)
+    return own is not None and own.server is not None and not (image_version(own) and own.server.has_etcdctl)
+
+
+def embedded_version(survey: Survey) -> tuple[int, ...]:
+    """Return the minor version that the programs must have: a newer etcd would convert the data. () if it is unknown."""
+    stored = (survivor_version(node) for node in survey.nodes)
+    return running_version(survey)[:2] if any(node.status for node in survey.nodes) else max(stored, default=())
+
+
 def foreign_bootstrap(survey: Survey, node: NodeFacts, survivor: NodeFacts) -> str:
     """Return the `server` directory if its certificates belong to another cluster than the survivor's; else empty."""
     own, theirs = server_of(survey, node), server_of(survey, survivor)
     if own is None or theirs is None or own.authority in ("", theirs.authority):
         return ""
-    # a member's CA also differs while the CA is being rotated
+    # A member's CA also differs while the CA is being rotated. A first server founds each cluster with the same id.
     member = node.log is not None and survivor.log is not None and node.log.cluster_id == survivor.log.cluster_id
-    return "" if member else own.directory
+    return "" if member and not have_diverged(node, survivor) else own.directory
 
 
 def missing_token(survey: Survey, node: NodeFacts, survivor: NodeFacts) -> str:

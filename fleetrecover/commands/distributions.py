@@ -10,6 +10,7 @@ from fleetrecover import limits
 from fleetrecover.commands.actions import Quiet
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import DIFFERS
+from fleetrecover.commands.kubernetes import ApiServer
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import quote, synced
 from fleetrecover.errors import FormatError
@@ -23,6 +24,56 @@ BOOTSTRAP = "token cred tls"
 """What a server generates when it bootstraps a cluster. `tls` is removed last: a rerun recognizes such a server by its CA."""
 KEPT = "server-files"
 """The name of their backup in the run's directory."""
+JOIN = "zz-fleetrecover-join.yaml"
+"""The drop-in that tells a server whom to join. It is read last, and removed once the server is a voter."""
+
+# etcd serves its API as JSON too (api/etcdserverpb/rpc.proto), in k3s on a port of its own. 64-bit numbers come as strings.
+# Up to 3.5 the gateway has no route for HashKV.
+ETCDCTL_BY_CURL = r"""if ! command -v etcdctl >/dev/null 2>&1; then
+  command -v curl >/dev/null 2>&1 || { echo 'etcdctl and curl: not found on this host' >&2; exit 127; }
+  while [ "$1" != etcdctl ]; do export "${1?}"; shift; done
+  config=${ETCDCTL_CACERT%/tls/etcd/*}/db/etcd/config
+  url=$(sed -n 's/^listen-client-http-urls: *\([^,]*\).*/\1/p' "$config" 2>/dev/null)
+  url=${url:-$ETCDCTL_ENDPOINTS} verb= last= body= seconds=
+  while shift; [ "$#" != 0 ]; do
+    case $1 in
+      --) last=$2; break ;;
+      -w) shift ;;
+      --command-timeout=*) seconds=${1#*=} ;;
+      --rev=*) body=$body'"revision":'${1#*=}, ;;
+      --limit=*) body=$body'"limit":'${1#*=}, ;;
+      --keys-only) body=$body'"keys_only":true,' ;;
+      --consistency=s) body=$body'"serializable":true,' ;;
+      --from-key | --prefix) body=$body'"range_end":"AA==",'; [ "$1$last" = "$1" ] || verb="$verb $1" ;;
+      --*) ;;
+      *) case $verb in '') verb=$1 ;; endpoint | member | alarm) verb="$verb $1" ;; *) last=$1 ;; esac ;;
+    esac
+  done
+  post() {
+    said=$(curl -q --silent --show-error --globoff --noproxy '*' --max-time "${seconds%s}" --cacert "$ETCDCTL_CACERT" \
+      --cert "$ETCDCTL_CERT" --key "$ETCDCTL_KEY" --data "{${2%,}}" --write-out '%{http_code}' "$url/v3/$1") || exit 1
+    case $1$said in
+      *200) ;;
+      */hashkv*404) echo 'unknown method HashKV' >&2; exit 1 ;;
+      *) printf '%s\n' "$said" >&2; exit 1 ;;
+    esac
+    said=$(printf '%s\n' "${said%200}" | sed -E 's/, ([{"])/,\1/g; s/"(leader|revision)":"([0-9]+)"/"\1":\2/g')
+  }
+  case $verb in
+    'endpoint status') post maintenance/status; said='[{"Status":'$said'}]' ;;
+    'endpoint hashkv') post maintenance/hashkv "$body"; said='[{"HashKV":'$said'}]' ;;
+    'endpoint health') post kv/range '"key":"aGVhbHRo"'; said="$url is healthy" ;;
+    'alarm list') post maintenance/alarm ;;
+    'member list') post cluster/member/list '"linearizable":true' ;;
+    'member remove' | 'member promote') post "cluster/member/${verb#* }" "$(printf '"ID":"%u"' "0x$last")" ;;
+    get) key=$(printf %s "$last" | base64 | tr -d '\n'); post kv/range "$body"'"key":"'"${key:-AA==}"'"' ;;
+    *) echo "etcdctl: not found on this host, and '$verb' needs it" >&2; exit 127 ;;
+  esac
+  printf '%s\n' "$said"
+  exit 0
+fi
+"""
+"""Script lines that stand in for `env "$@"`, a call of etcdctl, on a server that has none."""
 
 
 def configuration(path: str) -> Probe[tuple[tuple[str, bytes], ...]]:
@@ -74,6 +125,56 @@ def server_files(server: str) -> Probe[ServerFiles]:
         return ServerFiles("config" in said, "token" in said, said.get("ca", "")[:64])
 
     return Probe(Command("server-files", script, timeout=limits.PEEK), parse)
+
+
+def readiness(unit: str, server: str, port: int) -> Probe[ApiServer]:
+    """Read whether the service has finished starting and, unless `port` is 0, whether its API server is ready."""
+    script = f"""state=$(systemctl is-active -- {quote(unit)})
+if [ "$state" != active ] || [ {port} = 0 ] || ! command -v curl >/dev/null 2>&1; then echo "$state"; exit 0; fi
+cd {quote(server)}/tls || exit 1
+curl -q --silent --noproxy '*' --max-time {limits.API_REQUEST} --cacert server-ca.crt --cert client-admin.crt \\
+  --key client-admin.key --output /dev/null --write-out 'active %{{http_code}}' https://127.0.0.1:{port}/readyz || true
+"""
+
+    def parse(result: Result) -> ApiServer:
+        state, *asked = result.text.split()
+        own = ("https://127.0.0.1:2379",)
+        if state != "active":
+            return ApiServer(own, False, _("the service {unit} is {state}", unit=unit, state=state[:20]))
+        if asked in ([], ["200"]):
+            return ApiServer(own, True)
+        down = asked[0] == "000" or asked[0].startswith("5")
+        return ApiServer(own, False if down else None, _("/readyz returned HTTP {status}", status=asked[0][:3]))
+
+    return Probe(Command("server-ready", script, timeout=limits.PEEK + limits.API_REQUEST), parse)
+
+
+def send_token(server: str) -> Command:
+    """Write the cluster's token to standard output, for `begin_join` on another server."""
+    return Command("server-token", f"head -c {MOST_BYTES} {quote(server)}/token\n", timeout=limits.PEEK)
+
+
+def begin_join(config: str, url: str) -> Action:
+    """Make a server without data join `url`, with the token from standard input. It would otherwise found a new cluster."""
+    path = quote(f"{config}.d/{JOIN}")
+    return Action.of(
+        "begin-join",
+        [
+            """token=$(sed "s/'/''/g")""",
+            '[ -n "$token" ]',
+            f"mkdir -p {quote(config)}.d",
+            f"""printf "server: %s\\ntoken: '%s'\\n" {quote(url)} "$token" >{path}.new""",
+            f"mv -f {path}.new {path}",
+            synced(f"{config}.d"),
+        ],
+        undo=_("the file is removed once the server has joined"),
+        shown=f"write {path}: server: {url}, and the cluster's token",
+    )
+
+
+def end_join(config: str) -> Action:
+    """Remove what `begin_join` wrote. A server that has data needs neither setting."""
+    return Action.of("end-join", [f"rm -f {quote(f'{config}.d/{JOIN}')}"])
 
 
 def keep_bootstrap(paths: RunPaths, data: str, server: str) -> Action:

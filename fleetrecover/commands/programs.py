@@ -38,6 +38,20 @@ def save(reference: str) -> Command:
     return Command("program-save", script, timeout=limits.IMAGE, most=bounds.IMAGE, shown=f"tar -c {' '.join(NAMES)}")
 
 
+def install(home: str, minor: str) -> Command:
+    """Unpack the bastion's binaries from standard input, unless they cannot run here or are not of that minor version."""
+    work = quote(f"{home}/.fleetrecover-new") + ".$$"
+    script = f"""set -eu; umask 022
+mkdir -p {work}; trap {quote(f"rm -rf -- {work}")} EXIT
+tar -xf - -C {work}
+found=$(env -i {work}/etcd --version | sed -n 's/^etcd Version: //p')
+case $found in {quote(minor)}.*) ;; *) echo "etcd reports the version '$found'", not {quote(minor)} >&2; exit 1 ;; esac
+sync -f {work} 2>/dev/null || sync
+for f in {work}/*; do [ -e {quote(home)}/"${{f##*/}}" ] || mv "$f" {quote(home)}/; done
+"""
+    return Command("program-install", script, timeout=limits.IMAGE, shown=f"tar -x -C {home}")
+
+
 def load(reference: str) -> Action:
     """Unpack the binaries from standard input. Fail instead of overwriting an installed etcd of another version."""
     program, __ = _parts(reference)

@@ -25,6 +25,7 @@ from fleetrecover import limits
 from fleetrecover.commands import wal_dir
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
+from fleetrecover.commands.distributions import ETCDCTL_BY_CURL
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.restore import Dependent
 from fleetrecover.commands.shell import quote, synced
@@ -216,6 +217,10 @@ describe() {
       sed 's|\\(.*\\)/db/etcd/member/snap/db$|running=\\1|'
     program=$(command -v etcd || echo /usr/local/bin/etcd)
     echo "program=$program"
+    echo "architecture=$(uname -m)"
+    command -v etcdctl >/dev/null 2>&1 || [ -x /usr/local/bin/etcdctl ] || echo etcdctl=no
+    # proc(5): no socket listens on port 2379 or 2380
+    grep -qsE ':094[BC] 0+:0000 0A' /proc/net/tcp /proc/net/tcp6 || echo listens=no
     printf 'addresses='
     ip -o addr show scope global | awk '{ sub("/.*", "", $4); printf "%s ", $4 } END { print "" }'
   elif [ "${p:-0}" != 0 ]; then
@@ -246,9 +251,6 @@ command -v systemctl >/dev/null 2>&1 || {{ echo 'systemctl: not found' >&2; exit
 {FIND}
 if command -v etcd >/dev/null 2>&1; then
   {HAVE}
-elif [ -n "$({INNER})" ]; then
-  echo 'etcd and etcdctl: not found on this host, and k3s and RKE2 have theirs inside' >&2
-  exit 127
 fi
 v=$(systemctl show -p Version) || exit 1
 printf '%s\\n' "$v" | sed 's/^Version=//'
@@ -273,6 +275,9 @@ home=
 systemctl show -p Version >/dev/null || exit 1
 units=$( {{ echo {quote(name)}.service
     {INNER} | sed -e 's/^rke2$/rke2-server/' -e 's/$/.service/'
+    for p in $(pgrep -x k3s-server); do
+      find "/proc/$p/fd" -lname '*/server/db/etcd/member/snap/db' -exec echo k3s.service ';'
+    done
     systemctl list-unit-files --no-legend --no-pager --type=service '*etcd*'
     systemctl list-units --all --plain --no-legend --no-pager --type=service '*etcd*'
     # whatever it is called, by the control group of what runs
@@ -349,6 +354,8 @@ done
 exec env "$@"
 """
 """Runs `env "$@"` in the network namespace of the instance with the id or name $0. Only an isolated copy has its own."""
+IN_SERVER = f'{FIND}\n{ETCDCTL_BY_CURL}exec env "$@"\n'
+"""Like INSIDE, for the etcd of a k3s or RKE2 server, whose host need not have etcdctl."""
 
 
 def quiet(data: str, wal: str) -> list[str]:

@@ -23,7 +23,7 @@ from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity,
 from fleetrecover.diagnosis.quorum_held import with_quorum
 from fleetrecover.diagnosis.quorum_lost import without_quorum
 from fleetrecover.diagnosis.result import Diagnosis, Verdict, blocked
-from fleetrecover.diagnosis.rules import damage, hosts, instances, runs, versions
+from fleetrecover.diagnosis.rules import damage, distributions, hosts, instances, runs, versions
 from fleetrecover.diagnosis.rules.histories import same_machine, two_clusters
 from fleetrecover.diagnosis.rules.instances import ambiguous_instance_findings, auto_remove, forbidden, node_findings
 from fleetrecover.diagnosis.rules.members import authentication
@@ -188,5 +188,13 @@ def _barriers(survey: Survey) -> Iterator[Finding]:
     return barriers(survey, find_open_run(survey))
 
 
-RULES: tuple[Rule, ...] = (*damage.RULES, *hosts.RULES, *runs.RULES, _barriers, *instances.RULES, *versions.RULES)
+RULES: tuple[Rule, ...] = (
+    *damage.RULES,
+    *hosts.RULES,
+    *runs.RULES,
+    _barriers,
+    *instances.RULES,
+    *versions.RULES,
+    *distributions.RULES,
+)
 """Every rule that runs on each survey. Findings of equal severity are shown in this order."""

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from fleetrecover import limits
+from fleetrecover.apply.distributions import provide_binaries
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.handlers import RECOVER
 from fleetrecover.apply.membership import remove_failed_learner
@@ -54,7 +55,7 @@ from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.records.saved_plan import SavedPlan
 from fleetrecover.steps import AssemblePair, FinishRun, Stage
 from fleetrecover.survey.collect import take_survey
-from fleetrecover.survey.kubernetes import query_control_plane
+from fleetrecover.survey.kubernetes import await_servers, query_control_plane
 from fleetrecover.survey.reader import ReadCache
 from fleetrecover.survey.verify import foretell, reads_all, verify
 from fleetrecover.survivor.choice import Choice, ProofKind
@@ -140,6 +141,8 @@ class _Recover(Flow[Planned, RecoveryReport]):
         }
 
     def work(self, seen: Observation[Planned], grip: RunHandle) -> RecoveryReport:
+        if seen.plan[1].remedy is Remedy.RESET:
+            provide_binaries(seen.survey, self.means.transport, self.means.events)
         report = _Run(self.means, self.wish, grip).go(seen.survey, *seen.plan)
         return replace(report, losses=seen.losses, loss_window=seen.plan[0].loss_window(seen.survey))
 
@@ -372,7 +375,8 @@ class _Run:
         if closed and plan.closing is not None:
             applier.stage(noting(plan.closing, proof_of(seen, plan)))
             seen = as_closed(seen, plan.run)
-        kubernetes = judge_kubernetes(seen, query_control_plane(seen, self.means.transport), just_recovered=True)
+        in_time = await_servers(seen, self.means.transport, self.means.sleep, self.means.clock)
+        kubernetes = judge_kubernetes(seen, query_control_plane(seen, self.means.transport), just_recovered=in_time)
         told = with_kubernetes(as_diagnosed(seen, self.wish.dead), kubernetes)
         proof = proof_of(seen, plan)
         revisions = [*([proof.revision] if proof else []), *([self.seen.revision] if self.seen else [])]

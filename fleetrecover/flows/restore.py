@@ -18,6 +18,7 @@ from typing import Any
 
 from fleetrecover import __version__, limits
 from fleetrecover import steps as s
+from fleetrecover.apply.distributions import provide_binaries, provided_tools
 from fleetrecover.apply.driver import REFUSALS, Driver
 from fleetrecover.apply.events import Events
 from fleetrecover.apply.handlers import RESTORE
@@ -82,7 +83,7 @@ from fleetrecover.snapshots.listing import (
 from fleetrecover.snapshots.transfer import Obtained, Progress, silent
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.etcd_users import etcd_users, own_definitions
-from fleetrecover.survey.kubernetes import query_control_plane
+from fleetrecover.survey.kubernetes import await_servers, query_control_plane
 from fleetrecover.survey.reader import NodeReader, ReadCache
 from fleetrecover.survey.verify import verify
 from fleetrecover.util.clock import now
@@ -199,6 +200,7 @@ class _Restore(Flow[RestorePlan, RestoreReport]):
         }
 
     def work(self, seen: Observation[RestorePlan], grip: RunHandle) -> RestoreReport:
+        provide_binaries(seen.survey, self.means.transport, self.means.events)
         return replace(_Run(self.means, self.looker, grip).work(seen.survey, seen.plan), losses=seen.losses)
 
     def ended(self, result: RestoreReport) -> Mapping[str, Any]:
@@ -437,7 +439,8 @@ class _Looker:
         Raises Refused if no node has the image, or the image cannot restore a snapshot.
         """
         targets = [n for n in survey.nodes if n.accessible and n.name not in situation.dead]
-        wanted = {node.name: self.image(survey, situation, node) for node in targets}
+        provided = provided_tools(survey, targets)
+        wanted = {node.name: self.image(survey, situation, node) for node in targets if node.name not in provided}
 
         def look(host: Any) -> dict[str, str]:
             reader = NodeReader(host, self.means.transport)
@@ -466,7 +469,7 @@ class _Looker:
                 )
             givers[name] = (giver, there[giver][image])
         asked = {name: (givers[name][0] if name in givers else name, image) for name, image in wanted.items()}
-        return self.tools_in_images(survey, asked, there), givers
+        return self.tools_in_images(survey, asked, there) | provided, givers
 
     def tools_in_images(
         self, survey: Survey, asked: dict[str, tuple[str, str]], there: dict[str, dict[str, str]]
@@ -582,6 +585,7 @@ class _Run:
         if closed and plan.closing is not None:
             applier.stage(plan.closing)
         writable = applier.moments.get("writable")
+        in_time = await_servers(seen, self.means.transport, self.means.sleep, self.means.clock)
         return RestoreReport(
             run=plan.run,
             outcome="restored" if closed else "partial" if judgement.ok else "check-failed",
@@ -592,7 +596,7 @@ class _Run:
             seconds_to_whole=round(whole - begun, 1),
             outcomes=tuple(self.outcomes),
             failures=dict(self.failures),
-            kubernetes=judge_kubernetes(seen, query_control_plane(seen, self.means.transport), just_recovered=True),
+            kubernetes=judge_kubernetes(seen, query_control_plane(seen, self.means.transport), just_recovered=in_time),
             next=_next(seen, plan),
         )
 

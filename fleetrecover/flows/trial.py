@@ -14,6 +14,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from fleetrecover import steps as s
+from fleetrecover.apply.distributions import provide_binaries
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.events import Events
 from fleetrecover.apply.handlers import RECOVER
@@ -89,6 +90,7 @@ def try_all(
     chosen = candidates(survey, diagnosis)
     if not chosen:
         raise Refused(_("nothing to test: no node has both a voter's intact WAL and a container"))
+    provide_binaries(survey, transport, events, chosen)
     run, cluster = TRIAL_PREFIX + secrets.token_hex(4), survey.fleet.cluster
     begun = {"candidates": [node.name for node in chosen]}
     with (

@@ -106,6 +106,8 @@ def parse_fleet(text: str, source: Path) -> Fleet:
     top.refuse_unknown(["cluster", "hosts", "snapshots", *SECTIONS])
     cluster = top.name("cluster", _("the name that the operator types to confirm"))
     sections = {key: _section(top, key, kind) for key, kind in SECTIONS.items()}
+    if (own := sections["etcd"].distribution) and "snapshots" not in data["etcd"]:
+        sections["etcd"] = replace(sections["etcd"], snapshots=f"/var/lib/rancher/{own}/server/db/snapshots")
     hosts = _hosts(top)
     _refuse_duplicates(source, hosts, sections["ssh"].port or 22)
     return Fleet(cluster=cluster, hosts=hosts, source=source, s3=_s3(top), **sections)

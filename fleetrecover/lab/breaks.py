@@ -13,7 +13,7 @@ from fleetrecover.errors import InputError
 from fleetrecover.lab import control_plane, damage, workload
 from fleetrecover.lab import host as hosts
 from fleetrecover.lab.api_client import NAMESPACE
-from fleetrecover.lab.layout import PODS
+from fleetrecover.lab.layout import PODS, UNITS
 from fleetrecover.lab.system import wait_until
 from fleetrecover.language import _
 
@@ -131,7 +131,8 @@ def torn(tear: Callable[[Path], None]) -> Callable[[Lab, str], None]:
     def cut_power(lab: Lab, name: str) -> None:
         lab.power_off(name)
         try:
-            tear(lab.host(name).path(f"{DATA}/member"))
+            own = next(spec.runtime for spec in lab.state.hosts if spec.name == name)
+            tear(lab.host(name).path(f"{DATA}/{own}/server/db/etcd/member" if own in UNITS else f"{DATA}/member"))
         finally:
             lab.power_on(name)
 

@@ -61,8 +61,8 @@ class WriteAudit:
 class Connection:
     """One keep-alive connection to one member. Not for two threads at once."""
 
-    def __init__(self, address: str, context: ssl.SSLContext, timeout: float) -> None:
-        self._address, self._context, self._timeout = address, context, timeout
+    def __init__(self, address: str, context: ssl.SSLContext, timeout: float, port: int = PORT) -> None:
+        self._address, self._context, self._timeout, self._port = address, context, timeout, port
         self._http: http.client.HTTPSConnection | None = None
 
     def request(self, method: str, path: str, body: Mapping[str, Any] | None = None) -> dict[str, Any]:
@@ -70,7 +70,7 @@ class Connection:
         try:
             if self._http is None:
                 self._http = http.client.HTTPSConnection(
-                    self._address, PORT, timeout=self._timeout, context=self._context
+                    self._address, self._port, timeout=self._timeout, context=self._context
                 )
             data = None if body is None else json.dumps(body).encode()
             self._http.request(method, path, body=data, headers={"Content-Type": "application/json"})
@@ -100,12 +100,13 @@ class Client:
     def __init__(self, members: Mapping[str, str], tls: Tls, api: str = "/v3", timeout: float = 10.0) -> None:
         self.members = dict(members)
         self.api = api
+        self.ports: dict[str, int] = {}  # by host, where the gateway is not on the client port
         self._context = tls.context()
         self._timeout = timeout
 
     def connect(self, host: str, timeout: float | None = None) -> Connection:
         """Return a new connection to a member."""
-        return Connection(self.members[host], self._context, timeout or self._timeout)
+        return Connection(self.members[host], self._context, timeout or self._timeout, self.ports.get(host, PORT))
 
     def put(self, key: str, value: str, host: str | None = None) -> int:
         """Write one key through a member (default: the first), and return the acknowledged revision."""

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from fleetrecover.lab.layout import BINDS, MARK, HostSpec, LabState
+from fleetrecover.lab.layout import BINDS, MARK, UNITS, HostSpec, LabState
 
 #: beside root: one user with passwordless sudo and one without any
 USERS = (("ops", 1900), ("nosudo", 1901))
@@ -172,12 +172,15 @@ def inventory(state: LabState, key: Path, known_hosts: Path) -> str:
     """Return the lab's hosts.toml. The runtime is set under [etcd], or per host if the hosts differ."""
     common = len({spec.runtime for spec in state.hosts}) == 1
 
+    own = state.hosts[0].runtime
+    snapshots = f'\nsnapshots = "/var/lib/etcd/{own}/server/db/snapshots"' if own in UNITS else ""
+
     def runs(spec: HostSpec) -> str:
         return "".join(f'\n{key} = "{value}"' for key, value in spec.settings.items())
 
     tables = [
         f'cluster = "{state.name}"',
-        *([f"\n[etcd]{runs(state.hosts[0])}"] if common and state.hosts[0].runtime != "docker" else []),
+        *([f"\n[etcd]{runs(state.hosts[0])}{snapshots}"] if common and state.hosts[0].runtime != "docker" else []),
         f'\n[ssh]\nuser = "root"\nport = 22\nkey = "{key}"\nknown_hosts = "{known_hosts}"',
         *(
             f'\n[[hosts]]\nname = "{spec.name}"\naddress = "{spec.address}"' + ("" if common else runs(spec))

@@ -334,7 +334,7 @@ def etcd_pids(host: LabHost) -> list[int]:
     if host.pid is None:
         return []
     namespace = system.network_namespace(host.pid)
-    found = [pid for pid in system.all_pids() if system.process_name(pid) == "etcd"]
+    found = [pid for pid in system.all_pids() if system.process_name(pid) in ("etcd", "k3s-server")]
     return [pid for pid in found if system.network_namespace(pid) == namespace]
 
 

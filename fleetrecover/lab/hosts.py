@@ -14,7 +14,7 @@ from fleetrecover.lab import host, rke
 from fleetrecover.lab.client import Client, Tls
 from fleetrecover.lab.host import LabHost
 from fleetrecover.lab.kinds import kind_of
-from fleetrecover.lab.layout import HostSpec, LabState
+from fleetrecover.lab.layout import GATEWAY, UNITS, HostSpec, LabState
 from fleetrecover.lab.lock import held
 from fleetrecover.lab.system import LabError, run, wait_until
 from fleetrecover.language import _
@@ -119,7 +119,9 @@ class Hosts:
         version = rke.version_tuple(self.version)
         api = "/v3alpha" if version < (3, 3) else "/v3beta" if version < (3, 4) else "/v3"
         members = {spec.name: spec.address for spec in self._state.hosts}
-        return Client(members, self.tls, api, timeout)
+        client = Client(members, self.tls, api, timeout)
+        client.ports = {spec.name: GATEWAY for spec in self._state.hosts if spec.runtime in UNITS and version >= (3, 5)}
+        return client
 
     def wait_healthy(self, names: Iterable[str] | None = None, timeout: float = 60.0) -> None:
         """Wait until the members (default: all) are healthy, which needs quorum."""

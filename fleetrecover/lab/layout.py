@@ -42,6 +42,8 @@ def check_name(name: str) -> str:
 
 UNITS = {"k3s": "k3s", "rke2": "rke2-server"}
 """The services of the distributions that have an etcd inside."""
+GATEWAY = 2382
+"""Their port for etcd's JSON gateway. The client port takes only gRPC."""
 
 
 PODS = ("static-pod", "cri-o")

@@ -1,10 +1,12 @@
 """Mock k3s and RKE2 servers around a real etcd, for lab hosts.
 
-They reproduce how the real ones handle data, as read in their source (k3s `pkg/etcd`, `pkg/daemons/executor`,
-`pkg/cluster`; RKE2's unit): the member's name is in a file, the settings are rewritten at each start, a copy of the
-data is opened before the data itself, a removed member discards its data to rejoin, and the start fails without a token
-or with another cluster's CA on disk. k3s's etcd is part of its process. RKE2's is a container that outlives the
-service. There is no Kubernetes and no automatic join: a server with an empty disk waits.
+They behave as k3s 1.35 was seen to, and as its source says (`pkg/etcd`, `pkg/cluster`; RKE2's unit):
+
+- A server without data joins `server:` as a learner under a new name, and exits if its host still has a member. Without
+  `server:` it founds a cluster with a new CA. The lab's first server has that setting too, which is common advice.
+- It rewrites etcd's settings at each start. The start fails without a token or with another cluster's CA on disk, and hangs on a
+  damaged database. The service is active only once port 6443 answers `/readyz`, some time after etcd.
+- k3s's etcd is part of its process. RKE2's is a container that outlives the service. There is no Kubernetes.
 """
 
 from __future__ import annotations
@@ -14,69 +16,122 @@ from collections.abc import Sequence
 
 from fleetrecover.lab import kubespray, systemd
 from fleetrecover.lab.access import HostAccess
-from fleetrecover.lab.layout import HostSpec
+from fleetrecover.lab.layout import GATEWAY, HostSpec
 from fleetrecover.lab.services import SystemdHost
 
 INNER = "/var/lib/rancher-programs"
 """The directory of their embedded etcd binaries."""
 TOKEN = "lab-cluster-join-value"
+_API_DELAY = 5
+"""Seconds from a healthy etcd to a ready API server. The real one takes 15 to 35."""
 
 _SERVER = r"""#!/bin/sh
 # The lab's mock of @OWN@: it handles data as the real one does, around a real etcd.
 set -eu
-[ "${1:-}" = server ] || { echo "this mock supports only 'server'" >&2; exit 2; }
-db=@DATA@/server/db
 umask 077
+server=@DATA@/server
+db=$server/db tls=$server/tls/etcd own=/etc/rancher/own-ca
+export ETCDCTL_API=3
+fail() { echo "level=error msg=\"$1\"" >&2; exit 1; }
+config=/etc/rancher/@OWN@/config.yaml
+setting() { cat $config $config.d/*.yaml 2>/dev/null | sed -n "s/^$1: //p" | tr -d "'" | tail -n 1; }
+ctl() {
+  at=$1; shift
+  @INNER@/etcdctl --endpoints="https://$at:2379" --cacert="$tls/server-ca.crt" --cert="$tls/server-client.crt" \
+    --key="$tls/server-client.key" --dial-timeout=2s --command-timeout=3s "$@"
+}
+utl() { if [ -x @INNER@/etcdutl ]; then @INNER@/etcdutl "$@"; else @INNER@/etcdctl "$@"; fi; }
+case "$*" in
+  'etcd-snapshot save'*)
+    mkdir -p "$db/snapshots"; cd "$db/snapshots"
+    file=on-demand-@HOST@-$(date +%s)
+    ctl 127.0.0.1 snapshot save "$file"
+    case "$*" in *--etcd-snapshot-compress*) zip -qm "$file.zip" "$file" ;; esac
+    exit ;;
+  server*--cluster-reset-restore-path=*)
+    file=$(echo "$*" | sed 's/.*--cluster-reset-restore-path=\([^ ]*\).*/\1/') name=$(cat "$db/etcd/name")
+    case $file in *.zip) entry=$(unzip -Z1 "$file"); unzip -p "$file" >"$entry"; file=$entry ;; esac
+    mv "$db/etcd" "$db/etcd-old-$(date +%s)"
+    utl snapshot restore "$file" --data-dir="$db/etcd" --name="$name" --initial-cluster="$name=https://@ADDRESS@:2380" \
+      --initial-advertise-peer-urls=https://@ADDRESS@:2380
+    printf %s "$name" >"$db/etcd/name"
+    exit ;;
+  server*) ;;
+  *) fail 'this mock supports only server and etcd-snapshot save' ;;
+esac
 if [ -e "$db/etcd/tombstone" ]; then
   echo 'tombstone file has been detected, removing data dir to rejoin the cluster'
   mv "$db/etcd" "$db/etcd-backup-$(date +%s)"
 fi
-mkdir -p "$db/etcd"
-if [ ! -e /etc/rancher/founded ]; then printf '%s' @MEMBER@ >"$db/etcd/name"; fi
+mkdir -p "$db/etcd" "$tls" "$server/cred"
 [ -e "$db/etcd/name" ] || printf '%s-%s' @HOST@ "$(od -An -N4 -tx1 /dev/urandom | tr -d ' ')" >"$db/etcd/name"
-name=$(cat "$db/etcd/name")
-first=
+name=$(cat "$db/etcd/name") url=$(setting server) token=$(setting token)
+peer=${url#https://}; peer=${peer%:*}
+ca=@CA@ cert=@CERT@ key=@KEY@ first= state= bootstrap=/bootstrap/lab
+refounded() { ca=$own/ca.crt cert=$own/server.crt key=$own/server.key bootstrap=/bootstrap/refounded; }
 if [ -d "$db/etcd/member/wal" ]; then
-  [ -s @DATA@/server/token ] || grep -qs '^token:' /etc/rancher/@OWN@/config.yaml ||
-    { echo 'bootstrap data already found and encrypted with different token' >&2; exit 1; }
-  ca=@DATA@/server/tls/etcd/server-ca.crt
-  [ ! -s "$ca" ] || cmp -s @CA@ "$ca" || { echo "$ca newer than datastore" >&2; exit 1; }
-  # it reads a copy of its own data before it contacts any peer
+  [ -s "$server/token" ] || [ -n "$token" ] || fail 'bootstrap data already found and encrypted with different token'
+  # it reads its bootstrap data from a copy of the database before it contacts any peer
+  rm -rf "$db/etcd-tmp"; mkdir -p "$db/etcd-tmp/member/snap"
+  cp "$db/etcd/member/snap/db" "$db/etcd-tmp/member/snap/db"
+  echo "Opening etcd MVCC KV store at $db/etcd-tmp/member/snap/db"
+  utl snapshot status "$db/etcd-tmp/member/snap/db" >/dev/null 2>&1 || exec sleep infinity
+  ! grep -q /bootstrap/refounded "$db/etcd-tmp/member/snap/db" || refounded
   rm -rf "$db/etcd-tmp"
-  cp -a "$db/etcd" "$db/etcd-tmp"
-  @INNER@/probe --name="$name" --data-dir="$db/etcd-tmp" --force-new-cluster --logger=zap \
-    --listen-client-urls=http://127.0.0.1:2399 --advertise-client-urls=http://127.0.0.1:2399 \
-    --listen-peer-urls=http://127.0.0.1:2400 --initial-advertise-peer-urls=http://127.0.0.1:2400 \
-    --initial-cluster="$name=http://127.0.0.1:2400" >/dev/null 2>&1 &
-  probe=$! n=0
-  until ETCDCTL_API=3 etcdctl --endpoints=http://127.0.0.1:2399 get /bootstrap >/dev/null 2>&1; do
-    n=$((n + 1))
-    [ "$n" -lt 100 ] && kill -0 "$probe" || { echo 'Failed to reconcile with temporary etcd' >&2; exit 1; }
-    sleep 0.1
-  done
-  kill "$probe"
-  wait "$probe" || true
-  rm -rf "$db/etcd-tmp"
-elif [ -e /etc/rancher/founded ]; then
-  echo 'no data: waiting for another server to join'
-  @READY@
-  exec sleep infinity
+  [ ! -s "$tls/server-ca.crt" ] || cmp -s "$ca" "$tls/server-ca.crt" || fail "$tls/server-ca.crt newer than datastore"
+elif [ -e /etc/rancher/cluster-init ]; then
+  state=new
+elif [ -z "$url" ]; then
+  state=new; refounded; mkdir -p "$own"
+  new='openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 3650'
+  $new -keyout "$own/ca.key" -out "$ca" -subj /CN=etcd-server-ca -set_serial 0 2>/dev/null
+  $new -keyout "$key" -out "$cert" -subj /CN=etcd-server -CA "$ca" -CAkey "$own/ca.key" -addext basicConstraints=CA:FALSE \
+    -addext subjectAltName=IP:127.0.0.1,IP:@ADDRESS@ 2>/dev/null
 else
-  : >/etc/rancher/founded
-  first='initial-advertise-peer-urls: https://@ADDRESS@:2380
-initial-cluster: @CLUSTER@
-initial-cluster-state: new
-'
+  state=existing
+  [ "${url##*:}" = @PORT@ ] || fail "failed to get CA certs from $url"
+  [ "$token" = @TOKEN@ ] || fail 'a valid token is required to join a cluster'
+  [ ! -s "$tls/server-ca.crt" ] || cmp -s "$ca" "$tls/server-ca.crt" || fail "$tls/server-ca.crt newer than datastore"
 fi
-# the datastore has its certificates
-tls=@DATA@/server/tls/etcd
-mkdir -p "$tls" @DATA@/server/cred
-echo @TOKEN@ | tee @DATA@/server/token >@DATA@/server/cred/passwd
-cp @CERT@ "$tls/server-client.crt"
-cp @KEY@ "$tls/server-client.key"
-cp @CA@ "$tls/server-ca.crt"
-for end in crt key; do cp "$tls/server-client.$end" "$tls/peer-server-client.$end"; done
-cp @CA@ "$tls/peer-ca.crt"
+rm -f /etc/rancher/cluster-init
+if [ "$ca" = @CA@ ]; then echo @TOKEN@; else echo refounded; fi | tee "$server/token" >"$server/cred/passwd"
+for f in etcd/server-client etcd/peer-server-client client-admin; do
+  cp "$cert" "$server/tls/$f.crt"; cp "$key" "$server/tls/$f.key"
+done
+for f in etcd/server-ca etcd/peer-ca server-ca; do cp "$ca" "$server/tls/$f.crt"; done
+others=
+while [ "$state" = existing ]; do
+  if members=$(ctl "$peer" member list); then
+    if echo "$members" | grep -v ", $name, " | grep -q ', @HOST@-[0-9a-f]*, '; then
+      fail 'etcd cluster join failed: duplicate node name found, please use a unique name for this node'
+    fi
+    others=$(echo "$members" | awk -F ', ' '$4 != "https://@ADDRESS@:2380" { printf "%s=%s,", $3 ? $3 : $1, $4 }')
+    ! echo "$members" | grep -qF https://@ADDRESS@:2380 || break
+    ! ctl "$peer" member add "$name" --learner --peer-urls=https://@ADDRESS@:2380 || continue
+  fi
+  sleep 1
+done
+[ -z "$state" ] || first="initial-advertise-peer-urls: https://@ADDRESS@:2380
+initial-cluster: $others$name=https://@ADDRESS@:2380
+initial-cluster-state: $state
+"
+# what follows etcd's start; it ends with the service's main process
+(
+  until ctl 127.0.0.1 get health; do
+    kill -0 $$
+    [ -z "$peer" ] || ctl "$peer" member promote "$(ctl "$peer" member list | sed -n "s/, started, $name, .*true$//p")" || true
+    sleep 0.5
+  done
+  [ "$state" != new ] || ctl 127.0.0.1 put "$bootstrap" certificates
+  sleep @DELAY@
+  kill -0 $$
+  mkdir -p /run/api; cd /run/api; echo ok >readyz
+  openssl s_server -quiet -WWW -accept 127.0.0.1:6443 -cert "$cert" -key "$key" &
+  systemd-notify --ready || true
+  tail -s 0.2 --pid=$$ -f /dev/null
+  kill $!
+) >/dev/null 2>&1 </dev/null &
+unset NOTIFY_SOCKET
 cat >"$db/etcd/config" <<END
 ${first}advertise-client-urls: https://@ADDRESS@:2379
 client-transport-security:
@@ -89,6 +144,7 @@ election-timeout: @ELECTION@
 experimental-initial-corrupt-check: true
 experimental-watch-progress-notify-interval: 5000000000
 heartbeat-interval: @HEARTBEAT@
+listen-client-http-urls: https://127.0.0.1:@GATEWAY@,https://@ADDRESS@:@GATEWAY@
 listen-client-urls: https://127.0.0.1:2379,https://@ADDRESS@:2379
 listen-metrics-urls: http://127.0.0.1:2381
 listen-peer-urls: https://127.0.0.1:2380,https://@ADDRESS@:2380
@@ -102,7 +158,9 @@ peer-transport-security:
   key-file: $tls/peer-server-client.key
   trusted-ca-file: $tls/peer-ca.crt
 snapshot-count: 10000
-socket-options: {}
+socket-options:
+  reuse-address: true
+  reuse-port: true
 END
 @RUN@
 """
@@ -112,13 +170,14 @@ while :; do
   if ! pgrep -f "etcd --config-file=$db/etcd/config" >/dev/null; then
     (cd /; exec setsid @INNER@/etcd --config-file="$db/etcd/config" </dev/null >/dev/null 2>&1) &
   fi
-  @READY@
   sleep 0.5
 done"""
 _UNIT = """\
 [Unit]
 Description=a mock of @OWN@
 After=network-online.target
+# the lab's boot does not wait for it
+DefaultDependencies=no
 
 [Service]
 Type=notify
@@ -144,6 +203,11 @@ class Distribution(SystemdHost):
         self.own, self.unit = own, unit
 
     @property
+    def port(self) -> int:
+        """The port through which other servers join."""
+        return 9345 if self.own == "rke2" else 6443
+
+    @property
     def home(self) -> str:
         """The `--data-dir`, inside the directory that the lab wipes to simulate a lost disk."""
         return f"/var/lib/etcd/{self.own}"
@@ -155,13 +219,15 @@ class Distribution(SystemdHost):
         lab.write(spec.name, f"/usr/local/bin/{self.own}", self.script(lab, spec).encode(), "755")
         lab.write(spec.name, f"{systemd.SETTINGS}/{self.unit}.service", self.filled(_UNIT).encode())
         lab.shell(spec.name, f"rm -rf /etc/rancher/{self.own}")
-        lab.write(spec.name, f"/etc/rancher/{self.own}/config.yaml", f"token: {TOKEN}\n".encode(), "600")
+        peers = [peer for peer in lab.state.hosts if peer.name != spec.name]
+        join = f"server: https://{peers[0].address}:{self.port}\n" if peers else ""
+        lab.write(spec.name, f"/etc/rancher/{self.own}/config.yaml", f"token: {TOKEN}\n{join}".encode(), "600")
         lab.shell(spec.name, kubespray.certificates(spec))
-        names = " ".join(f"{INNER}/{name}" for name in ("k3s-server", "probe", "etcd"))
         lab.shell(
             spec.name,
-            f"set -e; rm -f /etc/rancher/founded; mkdir -p /etc/rancher {INNER}\n"
-            f"for f in {names}; do ln -f {kubespray.BINARIES}/etcd $f 2>/dev/null || cp {kubespray.BINARIES}/etcd $f; done\n"
+            f"set -e; rm -rf {INNER}; mkdir -p {INNER}; cd {INNER}\n"
+            f"for f in {kubespray.BINARIES}/etcd*; do ln $f . 2>/dev/null || cp $f .; done; ln etcd k3s-server\n"
+            f"{'touch' if spec.name == lab.state.hosts[0].name else 'rm -f'} /etc/rancher/cluster-init\n"
             f"systemctl daemon-reload; systemctl enable {self.unit}.service",
         )
         if start:
@@ -169,8 +235,7 @@ class Distribution(SystemdHost):
 
     def filled(self, text: str, **more: str) -> str:
         """Fill the placeholders in a text with the common values and `more`."""
-        ready = "systemd-notify --ready"
-        known = {"OWN": self.own, "DATA": self.home, "INNER": INNER, "TOKEN": TOKEN, "READY": ready, **more}
+        known = {"OWN": self.own, "DATA": self.home, "INNER": INNER, "TOKEN": TOKEN, **more}
         for name, value in known.items():
             text = text.replace(f"@{name}@", value)
         return text
@@ -178,13 +243,13 @@ class Distribution(SystemdHost):
     def script(self, lab: HostAccess, spec: HostSpec) -> str:
         """Return the mock's script for that host."""
         state, member = lab.state, f"{kubespray.SSL}/member-{spec.hostname}"
-        cluster = ",".join(f"{peer.member}=https://{peer.address}:2380" for peer in state.hosts)
         return self.filled(
             _SERVER.replace("@RUN@", _K3S if self.own == "k3s" else _RKE2),
             HOST=spec.hostname,
-            MEMBER=spec.member,
             ADDRESS=spec.address,
-            CLUSTER=cluster,
+            PORT=str(self.port),
+            GATEWAY=str(GATEWAY),
+            DELAY=str(_API_DELAY),
             CERT=f"{member}.pem",
             KEY=f"{member}-key.pem",
             CA=f"{kubespray.SSL}/ca.pem",
@@ -213,10 +278,8 @@ class Distribution(SystemdHost):
         return "running" if runs else lab.exec(name, ["systemctl", "is-active", self.unit]).stdout.decode().strip()
 
     def etcdctl(self, words: Sequence[str]) -> list[str]:
-        """With the programs beside it."""
+        """With the mock's own programs."""
         tls = (("CACERT", "ca.pem"), ("CERT", "admin-$(hostname).pem"), ("KEY", "admin-$(hostname)-key.pem"))
         given = "; ".join(f"export ETCDCTL_{name}={kubespray.SSL}/{file}" for name, file in tls)
-        line = (
-            f"{given}; export ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379; exec etcdctl {shlex.join(words)}"
-        )
+        line = f"{given}; export ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379; exec {INNER}/etcdctl {shlex.join(words)}"
         return ["sh", "-c", line]

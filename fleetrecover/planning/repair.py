@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from fleetrecover.cluster.distributions import foreign_bootstrap, server_of
 from fleetrecover.cluster.histories import is_empty_but_diverged
 from fleetrecover.cluster.instances import (
     in_place,
@@ -14,7 +15,7 @@ from fleetrecover.cluster.instances import (
     replacement_restart_policy,
 )
 from fleetrecover.cluster.leaders import leading
-from fleetrecover.cluster.members import ClusterMember, is_following_learner, own_id, quorum, voting
+from fleetrecover.cluster.members import ClusterMember, host_of_url, is_following_learner, own_id, quorum, voting
 from fleetrecover.cluster.obstacles import cannot_run
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.placement import changes, displaced, misplaced
@@ -28,6 +29,7 @@ from fleetrecover.facts import (
 )
 from fleetrecover.language import _, joined, ngettext
 from fleetrecover.planning.context import PlanContext
+from fleetrecover.planning.data_layout import spans_filesystems
 from fleetrecover.planning.fencing import fence, remove_leftovers
 from fleetrecover.planning.instances import start_own_instance, temporary_instance
 from fleetrecover.planning.join import (
@@ -39,11 +41,15 @@ from fleetrecover.planning.join import (
     update_peer_urls,
 )
 from fleetrecover.planning.plan import LeftOutReason
-from fleetrecover.planning.run_record import close_stale_runs, open_run
+from fleetrecover.planning.run_record import close_stale_runs, discard_name, open_run
+from fleetrecover.planning.space import lacks_space
 from fleetrecover.steps import (
     DisarmAlarm,
     GiveNameBack,
+    KeepData,
+    KeepServerFiles,
     Promote,
+    Rejoin,
     RemoveLeftover,
     RemoveMember,
     RestorePolicy,
@@ -75,7 +81,7 @@ def repair_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     gone = {step.member_id for step in work.removing}
     voters = sum(member.id not in gone and _is_healthy(ctx, member) for member in voting(ctx.members))
     growing = [
-        join_stage(ctx, node, contact, member, voters=voters + added)
+        _rejoin_stage(ctx, node, contact) or join_stage(ctx, node, contact, member, voters=voters + added)
         for added, (node, member) in enumerate(work.growing)
     ]
     planned = [
@@ -257,6 +263,10 @@ def _plan_host(
     own = own_container(ctx.survey, node)
     if ctx.leave_out_if_absent(node):
         return False
+    server = server_of(ctx.survey, node)
+    if server is not None and server.joining and member is not None and own_id(node) == member.id and not node.damage:
+        work.growing.insert(work.begun(), (node, member))  # its join was interrupted
+        return True
     if member is not None and node.healthy and not node.damage:
         work.starting += _plan_healthy_host(ctx, node, member, contact, own)
         return False
@@ -282,7 +292,7 @@ def _plan_host(
             lane.append(Promote(*where, contact.name, member.peer_urls, ctx.instance_name(node)))
         work.starting.append(stage(f"start-{node.name}", _("Start etcd on {node}", node=node.name), [lane]))
         return False
-    if why := cannot_join(ctx, node, contact):
+    if why := _cannot_replace(ctx, node, contact):
         ctx.leave_out(node, LeftOutReason.CANNOT_JOIN, why)
         return False
     if why := needed_for_quorum(ctx, node, member):
@@ -290,6 +300,48 @@ def _plan_host(
         return False
     _plan_replacement(ctx, node, member, contact, work)
     return True
+
+
+def _cannot_replace(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> str | None:
+    """Return why the node cannot become a new member, or None."""
+    theirs = server_of(ctx.survey, contact)
+    if theirs is None:
+        return cannot_join(ctx, node, contact)
+    if server_of(ctx.survey, node) is None:
+        return _("{within} has to be installed there first", within=theirs.program)
+    return spans_filesystems(ctx, node) or lacks_space(ctx, node, contact)
+
+
+def _prepare_server(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> list[Step]:
+    """Back up a k3s or RKE2 server's data, and the certificates of any cluster that it has founded."""
+    run_dir, steps = ctx.run_dir(node), list[Step]()
+    if node.has_member or node.living:  # one that runs on an empty disk may write data until it is stopped
+        first = node.has_member and not (run_dir is not None and run_dir.original)
+        steps.append(KeepData(*ctx.where(node), part="original" if first else discard_name(ctx, node)))
+    if foreign := foreign_bootstrap(ctx.survey, node, contact):
+        steps.append(KeepServerFiles(*ctx.where(node), foreign))
+    return steps
+
+
+def _rejoin_stage(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> Stage | None:
+    """Return the stage in which a k3s or RKE2 server joins; None for any other host."""
+    own, theirs = own_container(ctx.survey, node), own_container(ctx.survey, contact)
+    if own is None or own.server is None or theirs is None or theirs.server is None:
+        return None
+    address = next(map(host_of_url, theirs.peer_urls), contact.host.address)
+    ctx.handed_over.add(node.name)
+    step = Rejoin(
+        *ctx.where(node),
+        leader=contact.name,
+        leader_directory=theirs.server.directory,
+        url=f"https://{f'[{address}]' if ':' in address else address}:{theirs.server.join_port}",
+        config=own.server.config,
+        service_id=own.id,
+        name=ctx.instance_name(node),
+        restart_policy=original_restart_policy(node, own),
+        peer_urls=own.peer_urls,
+    )
+    return stage(f"join-{node.name}", _("Add {node} to the cluster", node=node.name), [[step]])
 
 
 def _crashed_during_run(ctx: PlanContext, node: NodeFacts, own: Container) -> bool:
@@ -373,7 +425,8 @@ def _plan_replacement(
     """Replace a member whose data is missing or unusable: remove it, then add the host as a new member."""
     ours = temporary_instance(ctx, node)  # a joiner of this run whose data is unusable
     failed = [RemoveLeftover(*ctx.where(node), ours, ctx.run)] if ours is not None else []
-    lane = [*remove_leftovers(ctx, node), *failed, *fence(ctx, node), *prepare_joiner(ctx, node, contact)]
+    prepare = prepare_joiner if server_of(ctx.survey, contact) is None else _prepare_server
+    lane = [*remove_leftovers(ctx, node), *failed, *fence(ctx, node), *prepare(ctx, node, contact)]
     work.preparing[node.name] = lane
     # A member that was added but never started is reused, unless its peer URL is another host's: that could start the
     # same member twice.

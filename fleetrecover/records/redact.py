@@ -26,7 +26,7 @@ from fleetrecover.util.text import is_address
 COMMON = frozenset(
     {
         *("etcd", "docker", "podman", "nerdctl", "host", "none", "bridge", "default", "always", "no", "unless-stopped"),
-        *("on-failure", "running", "exited", "created", "paused", "restarting", "dead", "removing"),
+        *("on-failure", "running", "exited", "created", "paused", "restarting", "starting", "dead", "removing"),
         *("root", "admin", "ubuntu", "debian", "ec2-user", "centos", "core", "localhost", "cluster"),
         *("kubernetes", "rancher", "new", "existing", "unit", "cron", "simple", "notify", "forking"),
         *("oneshot", "exec", "true", "false", "yes", "http", "https", "data", "member", "wal", "snap", "db"),

@@ -1,13 +1,14 @@
 """Find a k3s or RKE2 server's data directory and token source from its flags, files and environment.
 
 A flag overrides the files, a later file an earlier one, and the files the environment (k3s
-`pkg/configfilearg/parser.go`). The files hold tokens. Nothing of their content leaves this module except `data-dir`,
-not even in an error.
+`pkg/configfilearg/parser.go`). The files hold tokens. Nothing of their content leaves this module except directories
+and ports, not even in an error.
 """
 
 from __future__ import annotations
 
 import posixpath
+import re
 from collections.abc import Mapping, Sequence
 
 from fleetrecover.commands import distributions
@@ -17,7 +18,7 @@ from fleetrecover.language import _
 from fleetrecover.runtime.base import Read
 
 _NAMES = {"d": "data-dir", "t": "token", "c": "config"}
-_WANTED = ("data-dir", "token", "token-file", "config")
+_WANTED = ("data-dir", "token", "token-file", "config", "https-listen-port", "disable-apiserver", "etcd-snapshot-dir")
 
 
 def server_of(
@@ -31,7 +32,8 @@ def server_of(
     flags = _flags(argv)
     path = flags.get("config") or environment.get(f"{own.upper()}_CONFIG_FILE") or f"/etc/rancher/{own}/config.yaml"
     found = {name: environment.get(f"{own}_{name}".upper().replace("-", "_"), "") for name in _WANTED}
-    for name, content in read(distributions.configuration(path)):
+    configuration = read(distributions.configuration(path))
+    for name, content in configuration:
         found |= _settings(name, content)
     found |= flags
     directory = running or posixpath.normpath(
@@ -39,7 +41,18 @@ def server_of(
     )
     files = read(distributions.server_files(directory))
     token = "settings" if found["token"] or found["token-file"] else "disk" if files.token else "nowhere"
-    return Server(own, directory, files.authority, token), files.etcd_config
+    port = int(found["https-listen-port"]) if re.fullmatch(r"[0-9]{1,5}", found["https-listen-port"]) else 6443
+    return Server(
+        own,
+        directory,
+        files.authority,
+        token,
+        config=path,
+        joining=any(posixpath.basename(name) == distributions.JOIN for name, __ in configuration),
+        join_port=9345 if own == "rke2" else port,
+        api_port=port if found["disable-apiserver"] in ("", "false") else 0,
+        snapshots=found["etcd-snapshot-dir"] or f"{directory}/db/snapshots",
+    ), files.etcd_config
 
 
 def _flags(argv: Sequence[str]) -> dict[str, str]:
@@ -47,7 +60,7 @@ def _flags(argv: Sequence[str]) -> dict[str, str]:
     for word, following in zip(argv, (*argv[1:], ""), strict=False):
         name, equals, value = word.lstrip("-").partition("=")
         if word.startswith("-") and (name := _NAMES.get(name, name)) in _WANTED:
-            found[name] = value if equals else following
+            found[name] = value if equals else "true" if name == "disable-apiserver" else following
     return found
 
 

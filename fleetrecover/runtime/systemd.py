@@ -93,12 +93,6 @@ class ServiceManualCommands:
 
     def when_mute(self, said: str, typed: Callable[[str], str]) -> str:
         """Return advice for a host on which systemd or etcd's binaries cannot be used."""
-        if "theirs inside" in said:
-            return _(
-                "install `etcd` and `etcdctl` in /usr/local/bin there, from the release archive of the embedded "
-                "etcd's version. They are used to query etcd and to boot a test copy, and are never started "
-                "automatically"
-            )
         if "etcdctl" in said:
             return _(
                 "install etcdctl next to etcd on that host (package etcd-client, or the same release's archive): it "
@@ -259,7 +253,8 @@ class Systemd(ServiceDefinitions):
         if name == "…":  # the placeholder in a displayed plan; no instance has this name
             return tuple(words)
         given = (f"{key}={value}" for key, value in environment if value)
-        return ("sh", "-c", services.INSIDE, name, *given, *words)
+        embedded = "/server/tls/etcd/" in (dict(environment).get("ETCDCTL_CACERT") or "")
+        return ("sh", "-c", services.IN_SERVER if embedded else services.INSIDE, name, *given, *words)
 
     def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> str:
         """Return `exec` as a script."""

@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import Any
 
 from fleetrecover.commands import services
-from fleetrecover.commands.shell import join, quote
+from fleetrecover.commands.shell import join
 from fleetrecover.docker.rewrite import Identity, assert_no_force, has_force, identity_of
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.config import EtcdConfig
@@ -55,32 +55,9 @@ class ServiceDefinitions:
         return rewrite.joiner(unit_spec(definition), name=name, initial_cluster=initial_cluster)
 
     def joins_itself(self, definition: Definition) -> str:
-        """Return join instructions for k3s and RKE2. They cannot start as a learner, and bootstrap without `server:`."""
-        spec = unit_spec(definition)
-        own = self.within(spec)
-        if not own:
-            return ""
-        port = 9345 if own == "rke2" else 6443
-        if spec.unsettled:
-            return _(
-                "its disk is empty, and {own} joins by itself: set `server: https://A-HEALTHY-SERVER:{port}` in "
-                "/etc/rancher/{own}/config.yaml (or it bootstraps a new cluster), then run `systemctl start {spec}` "
-                "there",
-                own=own,
-                port=port,
-                spec=spec.name,
-            )
-        home = quote(EtcdConfig.of(spec).data_dir)
-        return _(
-            "its data cannot be used, and {own} joins by itself: set `server: https://A-HEALTHY-SERVER:{port}` in "
-            "/etc/rancher/{own}/config.yaml, then run `systemctl stop {spec}; mv {home} {home}.old; systemctl start "
-            "{spec}` there. If it has bootstrapped its own cluster, move server/tls, server/cred and server/token "
-            "away before the start",
-            own=own,
-            port=port,
-            spec=spec.name,
-            home=home,
-        )
+        """Return why k3s and RKE2 cannot be started as a joiner: they add their member themselves."""
+        own = self.within(definition)
+        return _("{own} joins only a cluster that has quorum: run `fleetrecover recover` again", own=own) if own else ""
 
     def within(self, definition: Definition) -> str:
         """Return "k3s" or "rke2" for an embedded etcd; else empty."""

@@ -139,11 +139,12 @@ def _server(row: ServiceRow, read: Read) -> tuple[Server, bool]:
     own, environment = row.get("distribution"), _environment(row)
     argv = settings.started_words(row.get("ExecStart"), environment)
     try:
-        return server_of(own, argv, environment, row.get("running"), read)
+        server, configured = server_of(own, argv, environment, row.get("running"), read)
     except (FormatError, Unsupported) as error:
         raise FormatError(
             _("the configuration of {own} could not be read: {error}", own=own, error=error.message), source=row.id
         ) from None
+    return replace(server, architecture=row.get("architecture"), has_etcdctl=row.get("etcdctl") != "no"), configured
 
 
 def flattened(spec: UnitSpec, path: str, text: str) -> UnitSpec:
@@ -202,7 +203,7 @@ def _instance(row: ServiceRow, spec: UnitSpec, problem: str) -> Container:
     return Container(
         id=row.id,
         name=row.get("name"),
-        state=row.get("status"),
+        state="starting" if (row.get("status"), row.get("listens")) == ("running", "no") else row.get("status"),
         image=spec.image,
         image_id=spec.image,
         restart_policy=row.get("policy"),

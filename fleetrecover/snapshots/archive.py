@@ -378,9 +378,10 @@ def pack(
     size: int,
     progress: Callable[[int], None] | None = None,
     comment: bytes = b"",
+    folder: str = "/backup/",
 ) -> None:
     """Write the zip that RKE's own restore accepts as `NAME.zip`: one entry `/backup/NAME`, deflated, of `size` bytes."""
-    entry = zipfile.ZipInfo(f"/backup/{name}", date_time=(1980, 1, 1, 0, 0, 0))
+    entry = zipfile.ZipInfo(folder + name, date_time=(1980, 1, 1, 0, 0, 0))
     entry.compress_type = zipfile.ZIP_DEFLATED
     entry.external_attr = 0o100600 << 16
     entry.create_system = 3

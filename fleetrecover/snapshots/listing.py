@@ -82,6 +82,8 @@ def list_snapshots(
             files += bucket.files(newest) if survey is None or newest is None else bucket.latest_of(survey, newest)
         except StoreError as error:
             problems.append((bucket.name, error.summary))
+    if fleet.etcd.distribution:  # the notes say what RKE's own restore would not find
+        files = [replace(file, notes=()) for file in files]
     if local is not None:
         files += list_local(local)
     if survey is not None:

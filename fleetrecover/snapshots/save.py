@@ -14,6 +14,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from fleetrecover._compat import keep_old_names
+from fleetrecover.apply.distributions import provide_binaries
 from fleetrecover.apply.events import Events
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.etcdctl import DENIED
@@ -116,6 +117,7 @@ def save(
     node = source_of(survey)
     refuse_without_rights([node], write=False)
     refuse_without_snapshots(fleet, transport)
+    provide_binaries(survey, transport, events, [node])
     if not node.healthy:
         events.note(
             _("there is no quorum: saving {node}'s applied state, which may lack the latest writes", node=node.name)
@@ -137,7 +139,10 @@ def save(
                     node.name, _("the snapshot that etcdctl wrote is {state}", state=content.state.value), exit_code=0
                 )
             with raw.open("rb") as database, packed.open("wb") as sink:
-                archive.pack(database, sink, bare, content.size, comment=recorded_members(survey, events))
+                folder = "" if fleet.etcd.distribution else "/backup/"  # k3s unpacks to the name of the entry
+                archive.pack(
+                    database, sink, bare, content.size, comment=recorded_members(survey, events), folder=folder
+                )
             check_packed(packed, content, plain)
         size, digest = packed.stat().st_size, sha256_of(packed)
         fetched = Path(LocalStore(fetch_to).put(packed, digest)) if fetch_to is not None else None

@@ -6,6 +6,7 @@ import posixpath
 from dataclasses import dataclass
 
 from fleetrecover._compat import keep_old_names
+from fleetrecover.apply.distributions import provide_binaries
 from fleetrecover.apply.events import Events
 from fleetrecover.cluster.instances import own_of
 from fleetrecover.commands import snapshots as commands
@@ -55,6 +56,7 @@ def schedule(fleet: Fleet, transport: Transport, events: Events, wanted: Schedul
     if not nodes:
         raise Refused(_("no node can be reached; nothing was changed"), hint=_("`fleetrecover survey` shows why"))
     refuse_without_snapshots(fleet, transport)
+    provide_binaries(survey, transport, events)
     paths, members = SchedulePaths(fleet.etcd.snapshots), recorded_members(survey, events)
 
     def one(host: Host) -> str:

@@ -34,6 +34,7 @@ from fleetrecover.steps.data import (
     quarantine_removed,
 )
 from fleetrecover.steps.dependents import ROLLING, StartNeighbours, StartStopped, StopNeighbours
+from fleetrecover.steps.distributions import KeepServerFiles, Rejoin
 from fleetrecover.steps.members import AddMember, DisarmAlarm, FreeSpace, Join, Promote, RemoveMember, UpdateMember
 from fleetrecover.steps.reseed import AdoptSeed, BootSeed, ProveSeed, SeedData
 from fleetrecover.steps.runs import BeginUndo, CloseEarlier, FinishRun, MarkUndone, OpenRun, RemoveRun
@@ -78,6 +79,7 @@ __all__ = [
     "Join",
     "KeepData",
     "KeepElsewhere",
+    "KeepServerFiles",
     "MarkUndone",
     "NoteRestore",
     "OpenRun",
@@ -90,6 +92,7 @@ __all__ = [
     "PutDataBack",
     "Quarantine",
     "RaiseCommit",
+    "Rejoin",
     "ReleaseUnit",
     "RemoveKept",
     "RemoveLeftover",

@@ -49,6 +49,7 @@ from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, ReportingTransport, Result, Transport
 from fleetrecover.remote import look_at
 from fleetrecover.runtime import Listed, across_hosts, runtime_of, starters, wanted_name
+from fleetrecover.survey.binaries import read_binaries
 from fleetrecover.survey.causes import likely_probes, with_causes
 from fleetrecover.survey.etcd_users import with_etcd_users
 from fleetrecover.survey.reader import NodeReader, ReadCache, database_head, read_remote_db, stamped
@@ -239,7 +240,7 @@ def _look(fleet: Fleet, transport: Transport, logs: bool, memory: ReadCache) -> 
             fleet, seen, lambda early: look_at([host for host in fleet.hosts if host.name in early], further)
         )
     nodes = [_row(host, second.get(host.name, first[host.name]), looked.get(host.name)) for host in fleet.hosts]
-    return with_local_host_names(Survey(fleet=fleet, nodes=tuple(nodes), taken_at=now()))
+    return with_local_host_names(Survey(fleet, tuple(nodes), now(), binaries=read_binaries(fleet.etcd.binaries)))
 
 
 def _without_other_clusters(fleet: Fleet, nodes: Sequence[NodeFacts]) -> dict[str, NodeFacts]:

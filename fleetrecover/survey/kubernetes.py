@@ -2,11 +2,21 @@
 
 from __future__ import annotations
 
+import time
+from collections.abc import Callable
+from contextlib import nullcontext
+
+from fleetrecover import limits
+from fleetrecover.cluster.distributions import server_of
+from fleetrecover.cluster.instances import own_name
+from fleetrecover.commands.base import Probe
+from fleetrecover.commands.distributions import readiness
 from fleetrecover.commands.kubernetes import ApiServer, api_server
 from fleetrecover.diagnosis.kubernetes import ControlPlane
 from fleetrecover.errors import RemoteError
-from fleetrecover.facts import Survey
-from fleetrecover.model import Host, Transport
+from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.language import _
+from fleetrecover.model import Host, ReportingTransport, Transport
 from fleetrecover.remote import look_at
 from fleetrecover.runtime import runtime_of
 from fleetrecover.survey.collect import running_container
@@ -15,10 +25,13 @@ from fleetrecover.survey.reader import NodeReader
 
 def query_control_plane(survey: Survey, transport: Transport) -> ControlPlane:
     """Query every API server of an available cluster. A host that fails yields an API server in an unknown state."""
-    hosts = [node.host for node in survey.nodes if node.api_server]
+    # k3s has its API server in the process of its etcd. RKE2's is a process like any other.
+    probes = {node.name: api_server() for node in survey.nodes if node.api_server}
+    probes |= {node.name: probe for node in survey.healthy if (probe := _server_probe(survey, node, "k3s"))}
+    hosts = [node.host for node in survey.nodes if node.name in probes]
     if not hosts or not survey.healthy:
         return ControlPlane()
-    found = look_at(hosts, lambda host: NodeReader(host, transport).read(api_server()))
+    found = look_at(hosts, lambda host: NodeReader(host, transport).read(probes[host.name]))
     servers = {
         name: ApiServer(reason=each.message) if isinstance(each, RemoteError) else each for name, each in found.items()
     }
@@ -27,6 +40,33 @@ def query_control_plane(survey: Survey, transport: Transport) -> ControlPlane:
         return ControlPlane(servers, revision)
     # Writes since the survey put the lists ahead of it. Only a linearizable read after them can be compared.
     return ControlPlane(servers, _current_revision(survey, transport))
+
+
+def _server_probe(survey: Survey, node: NodeFacts, *programs: str) -> Probe[ApiServer] | None:
+    server = server_of(survey, node)
+    if server is None or server.program not in programs:
+        return None
+    return readiness(own_name(survey, node), server.directory, server.api_port)
+
+
+def await_servers(
+    survey: Survey, transport: Transport, sleep: Callable[[float], None], clock: Callable[[], float] = time.monotonic
+) -> bool:
+    """Wait until the k3s or RKE2 servers with a healthy etcd are ready, about half a minute later. Return whether all are."""
+    waiting = {node.name: probe for node in survey.healthy if (probe := _server_probe(survey, node, "k3s", "rke2"))}
+    deadline, text = clock() + limits.SERVER, _("waiting for the API server")
+    reports = isinstance(transport, ReportingTransport)
+    with transport.pausing(list(waiting), text, limits.SERVER) if reports else nullcontext():  # type: ignore[attr-defined]
+        while waiting and clock() < deadline:
+            hosts = [survey.fleet.host(name) for name in waiting]
+            for name, found in look_at(
+                hosts, lambda host: NodeReader(host, transport).read(waiting[host.name])
+            ).items():
+                if isinstance(found, ApiServer) and found.ready is not False:
+                    del waiting[name]
+            if waiting:
+                sleep(limits.POLL)
+    return not waiting
 
 
 def _current_revision(survey: Survey, transport: Transport) -> int | None:

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.facts import Server
+from fleetrecover.diagnosis.rules.distributions import binaries_findings
+from fleetrecover.facts import Binaries, Server
 from fleetrecover.planning.methods.reseed_preflight import WAL_SEGMENT, ReseedSpec, seed_size, specify_reseed
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import AdoptSeed
+from fleetrecover.survey.binaries import read_binaries
 from tests.planning.methods.test_reseed import ALL, container, data, fleet
 
 DIRECTORY = "/var/lib/rancher/k3s/server"
@@ -41,6 +45,36 @@ def test_only_another_clusters_certificates_are_moved(authority, moved):
     steps = make_plan(survey, diagnose(survey, ALL), ALL, run="r20260101T000000Z-abcd", started=survey.taken_at).steps
     adopting = {step.node: step.foreign_server for step in steps if isinstance(step, AdoptSeed)}
     assert adopting == {"n1": "", "n2": "", "n3": moved, "n4": "", "n5": ""}
+
+
+@pytest.mark.parametrize(
+    ("installed", "local", "says"),
+    [
+        (":v3.4.30", None, ""),
+        ("", Binaries((), "3.4.30", "x86_64"), ""),
+        ("", Binaries((), "", "x86_64"), ""),
+        ("", None, "are missing on n1"),
+        (":v3.5.30", None, "/usr/local/bin/etcd is etcd 3.5, but k3s embeds etcd 3.4"),
+        ("", Binaries((), "3.5.30", "x86_64"), "they are etcd 3.5.30, not 3.4"),
+        ("", Binaries((), "", "aarch64"), "they are built for aarch64, not x86_64"),
+    ],
+)
+def test_a_reseed_needs_programs_of_the_embedded_version_and_the_hosts_architecture(installed, local, says):
+    server = Server("k3s", DIRECTORY, "ours", "disk", architecture="x86_64")
+    survey = container(fleet(5, wiped=3), "n1", server=server, image=f"/usr/local/bin/etcd{installed}")
+    survey = replace(survey, binaries=local)
+    found = list(binaries_findings(survey))
+    assert [says in each.message for each in found] == [True] * bool(says)
+    assert diagnose(survey, ALL).refusal == next(iter(found), None)
+
+
+def test_the_bastions_directory_must_hold_linux_programs(tmp_path):
+    assert read_binaries(tmp_path).problem == f"{tmp_path}/etcd: No such file or directory"
+    (tmp_path / "etcd").write_bytes(b"\x7fELF\x02\x01".ljust(18, b"\0") + b"\xb7\0")
+    (tmp_path / "etcdctl").write_text("#!/bin/sh\n")
+    assert "does not hold Linux programs" in read_binaries(tmp_path).problem
+    (tmp_path / "etcdctl").write_bytes((tmp_path / "etcd").read_bytes())
+    assert read_binaries(tmp_path) == Binaries(("etcd", "etcdctl"), "", "aarch64")
 
 
 def test_every_server_needs_room_for_two_copies():

@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from fleetrecover.lab import Lab, systemd
+from benchmarks.faulty import Point
+from fleetrecover.lab import Lab, kubespray, systemd
+from fleetrecover.lab.breaks import BREAKAGES
 from fleetrecover.lab.layout import UNITS
 from fleetrecover.lab.rancher import TOKEN
+from fleetrecover.lab.system import wait_until
 from tests.e2e.conftest import Fleet
+from tests.e2e.faults import killed
 from tests.e2e.outages import assert_whole, lose_two_at_rest, power_cut
-from tests.e2e.tool import tree_hash
+from tests.e2e.test_init import init
+from tests.e2e.tool import Tool, leader_of, tree_hash
 
 pytestmark = [
     pytest.mark.lab,
@@ -41,6 +47,120 @@ def lose_two(lab: Lab, own: str, *, start: bool) -> tuple[dict[str, str], str, l
     then = f"systemctl start --no-block {UNITS[own]}" if start else "true"
     enable = f"systemctl enable {UNITS[own]} 2>/dev/null; {then}"
     return lose_two_at_rest(lab, f"systemctl disable {UNITS[own]} 2>/dev/null", enable)
+
+
+SERVER, CONFIG = "/var/lib/etcd/k3s/server", "/etc/rancher/k3s/config.yaml"
+
+
+def as_installed(fleet: Fleet, nodes: int = 3, etcd: str = "3.6.14") -> tuple[Lab, Tool, dict[str, str]]:
+    """Return ready servers that have no etcd programs, as k3s's installer leaves them, and what was written to them."""
+    lab, tool = fleet(nodes, etcd, runtime="k3s")
+    for host in lab.hosts:
+        lab.shell(host.name, "rm /usr/local/bin/etcd*; systemctl start k3s")
+    return lab, tool, lab.client().fill("/before/", 300)
+
+
+def with_binaries(tool: Tool, directory: Path) -> Tool:
+    inventory = tool.state.with_name("binaries.toml")
+    inventory.write_text(tool.inventory.read_text().replace("[etcd]", f'[etcd]\nbinaries = "{directory}"'))
+    return replace(tool, inventory=inventory)
+
+
+def release(version: str) -> Path:
+    return kubespray.programs(version)[0].parent
+
+
+def await_hang(lab: Lab, name: str) -> None:
+    main = "cat /proc/$(systemctl show -p MainPID --value k3s)/comm || true"
+    wait_until(lambda: lab.shell(name, main) == "sleep\n", "k3s to hang")
+
+
+def assert_ready(lab: Lab, tool: Tool, written: dict[str, str]) -> None:
+    """Every service is active at once, has the data, and has nothing of a run in its configuration."""
+    for host in lab.hosts:
+        assert lab.shell(host.name, "systemctl is-active k3s; find /etc/rancher -name '*fleetrecover*'") == "active\n"
+    assert_whole(lab, tool, written)
+
+
+def test_one_command_repairs_a_server_with_an_empty_disk(fleet: Fleet) -> None:
+    lab, tool, written = as_installed(fleet)
+    healthy = tool.run("diagnose", "--json")
+    assert healthy.code == 0, healthy.out
+    assert [each["code"] for each in healthy.document["findings"] if each["severity"] != "info"] == ["etcd-binaries"]
+    lab.wipe("etcd3")
+    refused = "systemctl show -p ExecMainStatus --value k3s"
+    wait_until(lambda: lab.shell("etcd3", refused) == "1\n", "k3s to exit, because its old member remains")
+    done = tool.recover(lab.name).document
+    assert (done["outcome"], done["remedy"], done["hash_equal"]) == ("recovered", "repair", True)
+    assert_ready(lab, tool, written)
+
+
+@pytest.mark.slow
+def test_one_command_repairs_a_server_that_hangs_on_a_torn_database(fleet: Fleet) -> None:
+    lab, tool, written = as_installed(fleet, etcd="3.5.30")
+    BREAKAGES["tear-db"](lab, "etcd2")
+    await_hang(lab, "etcd2")
+    done = tool.recover(lab.name).document
+    assert (done["outcome"], done["hash_equal"]) == ("recovered", True)
+    assert lab.shell("etcd2", f"ls {SERVER}/db/etcd.fleetrecover/{done['run']}/original/member/snap") == "db\n"
+    assert_ready(lab, tool, written)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("point", [Point("RemoveMember", "etcd2", "member-remove"), Point("Rejoin", "etcd1", "start")])
+def test_a_first_server_without_server_and_token_joins_in_a_resumed_run(fleet: Fleet, point: Point) -> None:
+    lab, tool, written = as_installed(fleet)
+    lab.shell("etcd1", f"systemctl stop k3s; echo 'cluster-init: true' >{CONFIG}")
+    lab.wipe("etcd1")
+    wait_until(lambda: lab.client().healthy("etcd2"), "a leader")
+    killed(lab, replace(point, node=leader_of(lab)) if point.step == "RemoveMember" else point, "recover")
+    assert tool.recover(lab.name).document["outcome"] == "recovered"
+    assert lab.shell("etcd1", f"cat {CONFIG}") == "cluster-init: true\n"
+    power_cut(lab)
+    for host in lab.hosts:
+        lab.shell(host.name, "systemctl start k3s")
+    assert_ready(lab, tool, written)
+    assert not [path for path in tool.state.rglob("*") if path.is_file() and TOKEN.encode() in path.read_bytes()]
+
+
+@pytest.mark.slow
+def test_a_single_server_that_hangs_is_fenced_and_gets_the_bastions_programs(fleet: Fleet) -> None:
+    lab, tool, written = as_installed(fleet, 1)
+    BREAKAGES["tear-db"](lab, "etcd1")
+    await_hang(lab, "etcd1")
+    for wrong, said in ((tool, "are missing on etcd1"), (with_binaries(tool, release("3.7.1")), "etcd 3.7.1, not 3.6")):
+        refused = wrong.run("recover", "--yes", lab.name)
+        assert (refused.code, said in refused.err) == (20, True), refused.err
+    tool = with_binaries(tool, release("3.6.14"))
+    assert tool.recover(lab.name).document["outcome"] == "recovered"
+    assert_ready(lab, tool, written)
+
+
+@pytest.mark.slow
+def test_snapshots_go_both_ways_with_the_inventory_that_init_writes(fleet: Fleet, tmp_path: Path) -> None:
+    lab, tool, written = as_installed(fleet, 1)
+    lab.shell("etcd1", "k3s etcd-snapshot save --etcd-snapshot-compress")
+    drafted = init(lab, tmp_path, "init", "--from", f"root@{lab.host('etcd1').address}", "-o", "-")
+    assert 'name = "node1"' in drafted.stdout and f'snapshots = "{SERVER}/db/snapshots"' in drafted.stdout, (
+        drafted.stderr
+    )
+    [theirs] = tool.run("snapshot", "list", "--json").document["snapshots"]
+    assert theirs["notes"] == []
+    assert tool.run("check").code == 10
+    tool = with_binaries(tool, release("3.6.14"))
+    checked = tool.run("check")
+    assert checked.code == 0, checked.out
+    lab.client().put("/later", "lost")
+    restored = tool.run("snapshot", "restore", theirs["name"], "--replace-living", "--yes", lab.name)
+    assert restored.code == 0, restored.err
+    assert_ready(lab, tool, written)
+    assert lab.client().get("/later") is None
+    lab.shell("etcd1", "rm /usr/local/bin/etcd*")
+    assert tool.run("snapshot", "save", "ours").code == 0
+    lab.client().put("/later", "lost")
+    reset = f"k3s server --cluster-reset --cluster-reset-restore-path={SERVER}/db/snapshots/ours.zip"
+    lab.shell("etcd1", f"set -e; cd /root; systemctl stop k3s; {reset}; systemctl start k3s")
+    assert (lab.client().get("/after"), lab.client().get("/later")) == ("recovery", None)
 
 
 @pytest.mark.slow

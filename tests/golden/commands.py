@@ -21,6 +21,7 @@ from fleetrecover.commands import (
     kubernetes,
     pods,
     probes,
+    programs,
     restore,
     schedule,
     seed,
@@ -41,6 +42,7 @@ from fleetrecover.etcd.log import Append, HardState
 from fleetrecover.etcd.seed import Piece
 from fleetrecover.model import Command
 from fleetrecover.runtime.containers import Containers
+from fleetrecover.runtime.systemd import Systemd
 from tests.golden.texts import readable
 
 PLAIN = RunPaths("/d.keep", "r1")
@@ -380,6 +382,15 @@ def _wal_dir() -> Iterator[Made]:
 def _distributions() -> Iterator[Made]:
     yield "configuration", distributions.configuration(SHELL_ODD)
     yield "server_files", distributions.server_files(SHELL_ODD)
+    yield "readiness", distributions.readiness("k3s", SHELL_ODD, 6443)
+    yield "send_token", distributions.send_token(SHELL_ODD)
+    yield "begin_join", distributions.begin_join(SHELL_ODD, "https://10.0.0.1:6443")
+    yield "end_join", distributions.end_join(SHELL_ODD)
+    yield "install", programs.install("/usr/local/bin", "3.6")
+    yield (
+        "members by curl",
+        etcdctl.Etcdctl(Systemd(), "k3s", CTL.endpoint, ("/server/tls/etcd/ca", "c", "k")).members(),
+    )
     yield "keep_bootstrap", distributions.keep_bootstrap(PLAIN, "/s/db/etcd", SHELL_ODD)
     yield "restore_bootstrap", distributions.restore_bootstrap(services.quiet, PLAIN, "/s/db/etcd", SHELL_ODD)
 

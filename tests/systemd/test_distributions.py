@@ -7,6 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+import yaml
 
 from fleetrecover.commands import distributions, services
 from fleetrecover.commands.paths import RunPaths
@@ -54,7 +55,6 @@ def test_its_settings_are_those_that_it_writes() -> None:
     assert not one.forced, "what is left of a reset of its own is written anew before it starts"
     assert one.tls == (f"{TLS}/server-ca.crt", f"{TLS}/server-client.crt", f"{TLS}/server-client.key")
     assert one.spec is not None
-    assert f"`systemctl stop k3s; mv {HOME} {HOME}.old; systemctl start k3s`" in Systemd().joins_itself(one.spec)
     assert Systemd().within(one.spec) == "k3s"
     words = one.spec.argv
     assert "--experimental-watch-progress-notify-interval=5000000000ns" in words, "a flag's duration has a unit"
@@ -63,18 +63,16 @@ def test_its_settings_are_those_that_it_writes() -> None:
     assert EtcdConfig.of(copy).data_dir == "/keep/booted"
 
 
-@pytest.mark.parametrize(("name", "own", "port"), [("k3s", "k3s", 6443), ("rke2-server", "rke2", 9345)])
-def test_one_whose_disk_was_emptied_can_be_given_data_and_joins_by_itself(name: str, own: str, port: int) -> None:
+@pytest.mark.parametrize(("name", "own"), [("k3s", "k3s"), ("rke2-server", "rke2")])
+def test_one_whose_disk_was_emptied_can_be_given_data_and_joins_by_itself(name: str, own: str) -> None:
     """It has no settings before it starts: enough is known to start it on its data, and not to make a joiner."""
     [one] = found(part(UNIT, f"inner={HOME}/config", "addresses=10.0.0.2 fd00::2 ", name=name), wanted=name)
     assert (one.data_path, one.spec_problem, one.endpoint) == (HOME, None, "https://127.0.0.1:2379")
     assert one.peer_urls == ("https://10.0.0.2:2380", "https://[fd00::2]:2380")
     assert one.tls[0] == f"{TLS}/server-ca.crt"
     assert one.spec is not None
-    said = Systemd().joins_itself(one.spec)
     assert Systemd().within(one.spec) == own
-    assert f"https://A-HEALTHY-SERVER:{port}` in /etc/rancher/{own}/config.yaml" in said
-    assert f"`systemctl start {name}`" in said
+    assert Systemd().joins_itself(one.spec).startswith(f"{own} joins only a cluster that has quorum")
 
 
 @pytest.mark.parametrize(
@@ -190,12 +188,30 @@ def test_another_clusters_files_are_moved_aside_and_restored(tmp_path, shell):
     assert Path(paths.at("server-files-withdrawn/token")).read_text() == "from the datastore"
 
 
-def test_without_etcds_own_programs_it_is_said_which_and_where() -> None:
-    said = "etcd and etcdctl: not found on this host, and k3s and rke2 have theirs inside"
-    assert (
-        "in /usr/local/bin there, from the release archive of the embedded etcd's version"
-        in Systemd().hand.when_mute(said, str)
-    )
+@pytest.mark.parametrize(
+    ("text", "flags", "found"),
+    [
+        ("", "", (6443, 6443, "/var/lib/rancher/k3s/server/db/snapshots")),
+        ("https-listen-port: 7443\netcd-snapshot-dir: /backups", "", (7443, 7443, "/backups")),
+        ("", "--disable-apiserver --etcd-snapshot-dir /b", (6443, 0, "/b")),
+    ],
+)
+def test_its_ports_and_snapshot_directory_are_read(tmp_path, text, flags, found):
+    one = server(tmp_path, {"config.yaml": text}, flags).server
+    assert (one.join_port, one.api_port, one.snapshots) == found
+
+
+@pytest.mark.parametrize("shell", EACH_SHELL)
+def test_the_settings_for_a_join_are_private_and_go_away_again(tmp_path, shell):
+    config = tmp_path / "k3s/config.yaml"
+    begin = distributions.begin_join(str(config), "https://[fd00::1]:6443").command
+    assert run(shell, replace(begin, script=f'echo "K10::it\'s" | ({begin.script})')).returncode == 0
+    written = config.with_suffix(".yaml.d") / distributions.JOIN
+    assert yaml.safe_load(written.read_text()) == {"server": "https://[fd00::1]:6443", "token": "K10::it's"}
+    assert written.stat().st_mode & 0o777 == 0o600
+    assert server(tmp_path, {}).server.joining
+    assert run(shell, distributions.end_join(str(config)).command).returncode == 0
+    assert not server(tmp_path, {}).server.joining
 
 
 def test_a_database_is_restored_by_the_program_itself() -> None:

@@ -15,7 +15,7 @@ from fleetrecover.errors import InputError, Undetermined
 from fleetrecover.language import _, counted, formatted
 
 if TYPE_CHECKING:
-    from fleetrecover.facts import NodeFacts
+    from fleetrecover.facts import NodeFacts, Server
     from fleetrecover.inventory.draft import Draft
 
 app = typer.Typer()
@@ -69,7 +69,7 @@ def init(
         draft = _with_options(from_path(Path(origin), cluster, group=group or GROUP), sudo=sudo, gateway=gateway)
         check_values(draft, Path(origin))
     else:
-        draft = _ask(origin, cluster or "etcd", sudo=sudo, gateway=gateway)
+        draft = _ask(origin, cluster, sudo=sudo, gateway=gateway)
     draft = shared(draft)
     text = render(draft, output)
     if settings.json:
@@ -88,7 +88,7 @@ def _tell(draft: Draft, where: str) -> None:
     say(formatted("{}: {}{}", counted(len(draft.rows), "host"), told, where))
     for note in draft.notes:
         say(formatted("  {}", note))
-    say(_("Next: review it, then run `fleetrecover survey`."))
+    say(_("Next: review it, then run `fleetrecover diagnose`."))
 
 
 def _without_scheme(origin: str) -> tuple[str, bool]:
@@ -115,7 +115,7 @@ def _with_options(draft: Draft, *, sudo: bool, gateway: str | None) -> Draft:
     return replace(draft, ssh={**kept, **more}, rows=rows)
 
 
-def _ask(origin: str, cluster: str, *, sudo: bool, gateway: str | None) -> Draft:
+def _ask(origin: str, cluster: str | None, *, sudo: bool, gateway: str | None) -> Draft:
     """Log in to one node, checking its host key as always, and draft an inventory from its member list."""
     from fleetrecover.cluster.instances import own_of
     from fleetrecover.inventory.from_node import from_node
@@ -141,7 +141,7 @@ def _ask(origin: str, cluster: str, *, sudo: bool, gateway: str | None) -> Draft
             _("--from {origin}: {port} is not a port", origin=origin, port=port), hint=_("the default SSH port is 22")
         )
     host = Host("node", found["six"] or found["host"], user=found["user"], port=port)
-    fleet = Fleet(cluster, (host,), SshSettings(sudo=sudo, gateway=gateway))
+    fleet = Fleet(cluster or "etcd", (host,), SshSettings(sudo=sudo, gateway=gateway))
     say_wait(_("querying {origin} …", origin=origin))
     with connected(fleet, ["node"]) as transport:
         node = take_survey(fleet, transport).nodes[0]
@@ -153,11 +153,35 @@ def _ask(origin: str, cluster: str, *, sudo: bool, gateway: str | None) -> Draft
     if node.problem is not None:
         raise not_reached(origin, node)
     found_there = bool(other.containers) and runtime != fleet.etcd.runtime
-    draft = from_node(other if found_there else node, cluster)
+    asked = other if found_there else node
+    draft = from_node(asked, cluster or _default_name(asked))
+    if cluster is None:
+        named_by = _("the cluster is called {cluster}. Choose the name that you type to confirm", cluster=draft.cluster)
+        draft = replace(draft, notes=(*draft.notes, named_by))
     more = {"sudo": True} if sudo else {}
     ssh = {**draft.ssh, **more, **({"gateway": gateway} if gateway else {})}
     if not found_there:
         return replace(draft, ssh=ssh)
     named = own_of(fleet, other) or other.containers[0]
     unit = {"unit": named.name} if runtime == "systemd" and named.name != "etcd" else {}
-    return replace(draft, ssh=ssh, etcd={"runtime": runtime, **unit})
+    draft = replace(draft, ssh=ssh, etcd={"runtime": runtime, **unit})
+    return draft if named.server is None else _for_server(draft, named.server)
+
+
+def _default_name(node: NodeFacts) -> str:
+    """Return a name that tells clusters apart: the first digits of the cluster id."""
+    cluster_id = node.status.cluster_id if node.status else node.log.cluster_id if node.log else None
+    return "etcd" if cluster_id is None else f"etcd-{cluster_id:x}"[:11]
+
+
+def _for_server(draft: Draft, server: Server) -> Draft:
+    """Adapt a draft to k3s or RKE2, which name a member after its host and a suffix that changes at every join."""
+    from fleetrecover.inventory.draft import unique_name
+
+    names: set[str] = set()
+    rows = tuple(replace(row, name=unique_name(re.sub(r"-[0-9a-f]{8}$", "", row.name), names)) for row in draft.rows)
+    note = _(
+        '{program} has no etcd programs of its own. To recover lost quorum, set binaries = "DIR" under [etcd]',
+        program=server.program,
+    )
+    return replace(draft, rows=rows, etcd={**draft.etcd, "snapshots": server.snapshots}, notes=(*draft.notes, note))

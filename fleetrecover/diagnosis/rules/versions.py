@@ -285,7 +285,7 @@ def _likely_version(survey: Survey, node: NodeFacts, written: tuple[int, ...]) -
     if node.status is not None and node.status.version:
         return node.status.version
     own = own_container(survey, node)
-    tag, data = image_version(own) if own is not None else (), survivor_version(node)
+    tag, data = image_version(own) if own is not None and own.server is None else (), survivor_version(node)
     if data > NEWEST:
         return version_text(data)
     if tag[:1] == (3,) and written <= tag:
@@ -315,7 +315,7 @@ def _stopped(survey: Survey) -> Iterator[tuple[NodeFacts, Container, tuple[int, 
     wrong = wrong_tags(survey)
     for node in survey.nodes:
         own = own_container(survey, node)
-        if own is not None and node.status is None:
+        if own is not None and node.status is None and own.server is None:  # k3s and RKE2 run their own etcd
             yield node, own, image_version(own) if own.image not in wrong else ()
 
 

@@ -1,0 +1,112 @@
+"""Work on k3s and RKE2 servers: give them etcd's programs, and let one join the cluster."""
+
+from __future__ import annotations
+
+import tarfile
+import tempfile
+from collections.abc import Sequence
+from pathlib import Path
+from typing import IO
+
+from fleetrecover import limits
+from fleetrecover import steps as s
+from fleetrecover.apply.driver import Driver
+from fleetrecover.apply.events import Events
+from fleetrecover.apply.instances import describe_instance
+from fleetrecover.apply.waiting import failure_check, wait, wait_healthy
+from fleetrecover.cluster.distributions import embedded_version, lacks_binaries
+from fleetrecover.commands import distributions, programs
+from fleetrecover.commands.restore import RestoreTool
+from fleetrecover.diagnosis.rules.distributions import binaries_findings
+from fleetrecover.errors import InputError, Refused
+from fleetrecover.etcd.membership import Member
+from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.language import _
+from fleetrecover.model import Transport
+from fleetrecover.util.text import version_numbers, version_text
+
+_HOME = "/usr/local/bin"
+
+
+def rejoin(driver: Driver, step: s.Rejoin) -> str:
+    """Start a server that adds itself as a learner, and wait until the leader has promoted it."""
+    begin, start, end = step.actions(driver.rt(step.node))
+    driver.relay(step, step.leader, distributions.send_token(step.leader_directory), begin, _("the token"), again=True)
+    driver.update(step, start)
+    check = failure_check(driver, step.node, step.name)
+
+    def promoted() -> Member | None:
+        check()
+        member = driver.member_at(step.leader, step.peer_urls)
+        return member if member is not None and member.name and not member.learner else None
+
+    member: Member = wait(
+        driver,
+        promoted,
+        what=_("{node} to join and become a voter", node=step.node),
+        timeout=limits.SERVER,
+        host=step.node,
+        describe=lambda: describe_instance(driver, step.node, step.name),
+    )
+    wait_healthy(driver, step.node, step.name)
+    driver.act(step, end)
+    return _("voter {id:x}", id=member.id)
+
+
+def _refuse_unusable(survey: Survey) -> None:
+    for finding in binaries_findings(survey):
+        raise Refused(_("{message}; nothing was changed", message=finding.message), hint=finding.advice)
+
+
+def provided_tools(survey: Survey, nodes: Sequence[NodeFacts]) -> dict[str, RestoreTool]:
+    """Return the restore tool of each node that `provide_binaries` will supply. Raises Refused if a server has none."""
+    _refuse_unusable(survey)
+    local = survey.binaries
+    if local is None:
+        return {}
+    version = local.version or version_text(embedded_version(survey))
+    tool = RestoreTool(
+        "etcdutl" if "etcdutl" in local.names else "etcdctl", version_numbers(version) >= (3, 5, 10), version
+    )
+    return {node.name: tool for node in nodes if lacks_binaries(survey, node)}
+
+
+def provide_binaries(survey: Survey, transport: Transport, events: Events, nodes: Sequence[NodeFacts] = ()) -> None:
+    """Copy `[etcd] binaries` to the servers that lack them, of `nodes` or of all. Raises Refused if that is impossible."""
+    lacking = [node for node in nodes or survey.nodes if lacks_binaries(survey, node)]
+    if not lacking:
+        return
+    _refuse_unusable(survey)
+    directory, local = survey.fleet.etcd.binaries, survey.binaries
+    assert directory is not None and local is not None  # else there was a finding
+    hosts = ", ".join(node.name for node in lacking)
+    events.note(
+        _("copying etcd's programs from {directory} to {home} on {hosts}", directory=directory, home=_HOME, hosts=hosts)
+    )
+    command = programs.install(_HOME, version_text(embedded_version(survey) or (3,)))
+    with tempfile.TemporaryFile() as packed:
+        _pack(directory, local.names, packed)
+        for node in lacking:
+            packed.seek(0)
+            result = transport.upload(node.host, command, packed)
+            if not result.ok:
+                raise Refused(
+                    _(
+                        "[etcd] binaries cannot be copied to {hosts}: {reason}",
+                        hosts=node.name,
+                        reason=result.error_text[-300:],
+                    ),
+                    hint=_("fix that, then run the same command again"),
+                )
+
+
+def _pack(directory: Path, names: Sequence[str], sink: IO[bytes]) -> None:
+    try:
+        with tarfile.open(fileobj=sink, mode="w") as archive:
+            for name in names:
+                entry = tarfile.TarInfo(name)
+                entry.size, entry.mode = (directory / name).stat().st_size, 0o755
+                with (directory / name).open("rb") as content:
+                    archive.addfile(entry, content)
+    except OSError as error:
+        raise InputError(_("[etcd] binaries cannot be read: {error}", error=error)) from error

@@ -1,0 +1,66 @@
+"""Steps for k3s and RKE2 servers, which add their etcd member themselves."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import ClassVar
+
+from fleetrecover import limits
+from fleetrecover.commands import distributions
+from fleetrecover.commands.base import Action
+from fleetrecover.language import _
+from fleetrecover.runtime import Runtime
+from fleetrecover.steps.base import ActionStep, Explained
+
+
+@dataclass(frozen=True)
+class KeepServerFiles(ActionStep):
+    """Back up the certificates and token of the cluster that a server has founded. `server` is their directory."""
+
+    words: ClassVar[str] = _("back up the server's certificates")
+    tasks: ClassVar[tuple[str, ...]] = ("keep-data",)
+
+    server: str
+
+    def actions(self, rt: Runtime) -> tuple[Action, ...]:
+        return (distributions.keep_bootstrap(self.paths, self.data, self.server),)
+
+    def explain(self, rt: Runtime) -> Explained:
+        return self.said(_("back up the server's certificates, which are another cluster's"), rt=rt)
+
+    def told(self) -> str:
+        return self.paths.at(distributions.KEPT)
+
+
+@dataclass(frozen=True)
+class Rejoin(ActionStep):
+    """Start the service `name` so that it joins the server on `leader`, which answers at `url` and supplies the token."""
+
+    words: ClassVar[str] = _("join and wait for the promotion")
+    tasks: ClassVar[tuple[str, ...]] = ("join",)
+    patience: ClassVar[float] = limits.SERVER
+    alone: ClassVar[bool] = True
+
+    leader: str
+    leader_directory: str
+    url: str
+    config: str
+    service_id: str
+    name: str
+    restart_policy: str
+    peer_urls: tuple[str, ...]
+
+    def actions(self, rt: Runtime) -> tuple[Action, ...]:
+        return (
+            distributions.begin_join(self.config, self.url),
+            rt.start_own(self.service_id, self.name, self.restart_policy, self.data),
+            distributions.end_join(self.config),
+        )
+
+    def explain(self, rt: Runtime) -> Explained:
+        return self.said(
+            _("start {name}, which joins {leader} as a learner under a new name", name=self.name, leader=self.leader),
+            _("its old member is removed"),
+            _("it is a voter, and a linearizable read succeeds there"),
+            rt=rt,
+        )
