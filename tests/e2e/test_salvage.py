@@ -3,6 +3,7 @@
 import pytest
 
 from benchmarks.faulty import Point
+from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.lab.breaks import BREAKAGES
 from fleetrecover.lab.damage import tear_database, tear_wal
 from tests.e2e.faults import killed
@@ -67,6 +68,32 @@ def test_one_member_has_the_wal_and_another_the_database(fleet, tmp_path):
     assert (done["survivor"]["name"], assembled(done)) == ("etcd1", ["the database of etcd2"])
     assert_whole(lab, tool, acknowledged)
     assert tool.run("clean", done["run"], "--yes", lab.name).code == 0
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("second_base", [True, False])
+def test_a_database_that_passes_is_not_trusted_beside_damaged_ones(fleet, second_base):
+    """A restored cluster has no empty base."""
+    lab, tool = fleet(3, "3.5.16")
+    acknowledged = lab.client().fill("/early/", 300)
+    if not second_base:
+        assert tool.run("snapshot", "save", "once").code == 0
+        assert tool.run("snapshot", "restore", "once", "--replace-living", "--yes", lab.name).code == 0
+        for host in lab.hosts:
+            lab.shell(host.name, "rm -f /opt/rke/etcd-snapshots/*")
+    acknowledged |= lab.client().fill("/late/", 100)
+    lab.power_off("etcd1", "etcd2", "etcd3")
+    for name in ("etcd2", "etcd3"):
+        (lab.host(name).path(MEMBER) / "snap/db").write_bytes(bytes(1 << 20))
+    lab.power_on("etcd1", "etcd2", "etcd3")
+    done = tool.recover(lab.name).document
+    assert_whole(lab, tool, acknowledged)
+    assert assembled(done) == (["an empty database"] if second_base else [])
+    assert (lab.client().put("/after", "x") > BUMP) is not second_base
+    refused = tool.run("clean", done["run"], "--yes", lab.name)
+    assert ("could not be verified" in " ".join(refused.err.split())) is not second_base, refused.err
+    if not second_base:
+        assert tool.run("clean", done["run"], "--yes", lab.name, "--accept-loss", "unknown").code == 0
 
 
 @pytest.mark.slow
