@@ -10,7 +10,7 @@ from fleetrecover import bounds
 from fleetrecover.cluster.losses import Effect, Losses, classify, summarize
 from fleetrecover.cluster.objects import NAMESPACES, is_terminating, metadata, name_of
 from fleetrecover.etcd.clock import RevisionClock
-from fleetrecover.etcd.history import History, KeyWrite
+from fleetrecover.etcd.history import KeyHistory, KeyWrite
 
 _ROUTINE_KINDS = frozenset({"ipaddresses", "certificatesigningrequests", "volumeattachments", "csinodes"})
 """Kinds that Kubernetes creates and deletes by itself, without an owner that shows it."""
@@ -35,7 +35,7 @@ class Deletion:
     undelete: tuple[str, ...]
 
 
-def deletion_began(history: History, write: KeyWrite) -> int:
+def deletion_began(history: KeyHistory, write: KeyWrite) -> int:
     """Return the revision at which a deletion began, given its last write.
 
     Kubernetes first sets `deletionTimestamp` if the object has finalizers or a grace period. Any version from then on would be
@@ -55,7 +55,7 @@ class _Group:
     keys: list[bytes] = field(default_factory=list)
 
 
-def deletions(history: History, clock: RevisionClock, namespace: str = "", prefix: bytes = b"") -> list[Deletion]:
+def deletions(history: KeyHistory, clock: RevisionClock, namespace: str = "", prefix: bytes = b"") -> list[Deletion]:
     """Return the deletions, newest first, without routine ones. `namespace` and `prefix` narrow them to those keys."""
     groups = _namespace_deletions(history)
     whole: dict[str, list[_Group]] = {}
@@ -73,7 +73,7 @@ def deletions(history: History, clock: RevisionClock, namespace: str = "", prefi
     return sorted((_finished(history, each) for each in groups if each.keys), key=lambda each: -each.began)
 
 
-def _namespace_deletions(history: History) -> list[_Group]:
+def _namespace_deletions(history: KeyHistory) -> list[_Group]:
     """Return an empty group for each deletion of a namespace, including one that is still terminating."""
     last = (each for each in history.writes(NAMESPACES, history.first + 1) if each.deleted)
     unfinished = (each for each in history.under(NAMESPACES) if is_terminating(history.value(each)))
@@ -89,7 +89,7 @@ def _containing(whole: dict[str, list[_Group]], namespace: str, write: KeyWrite)
 
 
 def _candidates(
-    history: History, whole: dict[str, list[_Group]], namespace: str, prefix: bytes
+    history: KeyHistory, whole: dict[str, list[_Group]], namespace: str, prefix: bytes
 ) -> Iterator[tuple[KeyWrite, tuple[str, str]]]:
     """Yield each deletion that is wanted and no routine, with its namespace, or else its kind or prefix."""
     for write in history.deletions():
@@ -112,7 +112,7 @@ def _is_close(clock: RevisionClock, earlier: int, later: int) -> bool:
     return times[1] - times[0] <= _BURST_SECONDS
 
 
-def _finished(history: History, group: _Group) -> Deletion:
+def _finished(history: KeyHistory, group: _Group) -> Deletion:
     keys, at = sorted(set(group.keys)), ("--at", str(group.began - 1))
     missing = [key for key in keys if history.get(key) is None]
     single = name_of(keys[0]) if len(keys) == 1 and not keys[0].startswith(NAMESPACES) else None

@@ -72,7 +72,7 @@ def signed(number: int) -> int:
     return number - (1 << 64) if number >> 63 else number
 
 
-class History:
+class KeyHistory:
     """The keys at every revision from `first` to `last`. It overwrites `index` and `rows`. Raises FormatError.
 
     `base` has the facts of the database that it began with, and `buckets` all its buckets but `key`. `leases` maps each

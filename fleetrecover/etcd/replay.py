@@ -18,7 +18,7 @@ from fleetrecover.errors import FormatError
 from fleetrecover.etcd import protobuf
 from fleetrecover.etcd.bbolt import ALARMS
 from fleetrecover.etcd.entries import ENTRY_NORMAL
-from fleetrecover.etcd.history import History, KeyWrite, signed
+from fleetrecover.etcd.history import KeyHistory, KeyWrite, signed
 from fleetrecover.etcd.protobuf import Field, content, number
 from fleetrecover.etcd.requests import entries_in
 from fleetrecover.etcd.salvage import UnbrokenLog
@@ -44,7 +44,7 @@ def check_reach(wal: UnbrokenLog, index: int, end: int) -> None:
         )
 
 
-def replay(history: History, wal: UnbrokenLog, end: int, applied: Callable[[int], None]) -> None:
+def replay(history: KeyHistory, wal: UnbrokenLog, end: int, applied: Callable[[int], None]) -> None:
     """Apply the entries after the history's base, up to the committed index `end`. Raises FormatError.
 
     `applied` is called with the index of each entry once it is applied.
@@ -72,7 +72,7 @@ def _message(data: bytes) -> _Message:
 class _State:
     """What decides the outcome of a request besides the keys: the compaction, the alarms and authentication."""
 
-    def __init__(self, history: History) -> None:
+    def __init__(self, history: KeyHistory) -> None:
         self.history, self.compacted, self.auth = history, history.first, history.base.auth_enabled
         self.alarms = {(alarm.member_id, alarm.kind) for alarm in history.base.alarms}
 

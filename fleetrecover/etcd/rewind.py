@@ -11,7 +11,7 @@ from itertools import chain
 from typing import IO
 
 from fleetrecover.etcd import bbolt, snapshot
-from fleetrecover.etcd.history import History, revision_key
+from fleetrecover.etcd.history import KeyHistory, revision_key
 from fleetrecover.etcd.protobuf import MASK64, number_field
 
 _PAGE = 4096
@@ -22,7 +22,7 @@ _UNKNOWN_TTL = 3600
 """Seconds for a lease that had ended before the snapshot was taken: Kubernetes' default for events."""
 
 
-def write_snapshot(history: History, revision: int, file: IO[bytes]) -> None:
+def write_snapshot(history: KeyHistory, revision: int, file: IO[bytes]) -> None:
     """Write the keys and leases at `revision`, with a checksum. Users, roles and members are those of the history's base.
 
     Older versions are compacted, except that the rows of `revision` itself stay: etcd takes its revision from the last row.

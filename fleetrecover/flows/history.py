@@ -29,7 +29,7 @@ from fleetrecover.errors import FormatError, InputError, Refused, RemoteError
 from fleetrecover.etcd import snapshot, wal
 from fleetrecover.etcd.bbolt import DbFacts, Ranges
 from fleetrecover.etcd.clock import LEASES, RevisionClock, renew_time
-from fleetrecover.etcd.history import History
+from fleetrecover.etcd.history import KeyHistory
 from fleetrecover.etcd.replay import check_reach, replay
 from fleetrecover.etcd.rewind import write_database, write_snapshot
 from fleetrecover.etcd.salvage import LogFiles, UnbrokenLog, unbroken_log
@@ -59,7 +59,7 @@ class OpenHistory:
     `unpaired` has the reason against each snapshot that would have reached further back, oldest first.
     """
 
-    keys: History
+    keys: KeyHistory
     snapshot: str = ""
     member: str = ""
     replayed: bool = False
@@ -226,7 +226,7 @@ class HistoryReader:
 
         return count
 
-    def _load(self, file: IO[bytes], name: str) -> History:
+    def _load(self, file: IO[bytes], name: str) -> KeyHistory:
         size, done, read, count = file.seek(0, 2), 0, snapshot.reader(file), self._counter(_("reading the keys"))
 
         def counted(ranges: Ranges) -> list[bytes]:
@@ -235,7 +235,7 @@ class HistoryReader:
             count(done / size)
             return read(ranges)
 
-        return History(self.index, self.rows, counted, name)
+        return KeyHistory(self.index, self.rows, counted, name)
 
     def _paired(self, row: SnapshotRow, secured: _SecuredWal) -> OpenHistory:
         fleet = self.survey.fleet
@@ -325,7 +325,7 @@ class HistoryReader:
         files = LogFiles(sizes, {}, read, lambda name, offset, size: read(name)[offset : offset + size])
         return _SecuredWal(node.name, unbroken_log(files), db, last_writes, created)
 
-    def _replayed(self, history: History, name: str, secured: _SecuredWal) -> OpenHistory:
+    def _replayed(self, history: KeyHistory, name: str, secured: _SecuredWal) -> OpenHistory:
         """Replay the WAL, and compare the result with the member's database. Raises FormatError if they differ."""
         db, start = secured.db, history.base.consistent_index
         end, reached = secured.end, {start: history.last}

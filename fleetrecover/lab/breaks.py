@@ -10,9 +10,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from fleetrecover.errors import InputError
-from fleetrecover.lab import control_plane, damage, workload
+from fleetrecover.lab import damage
 from fleetrecover.lab import host as hosts
-from fleetrecover.lab.api_client import NAMESPACE
 from fleetrecover.lab.layout import PODS, UNITS
 from fleetrecover.lab.system import wait_until
 from fleetrecover.language import _
@@ -112,6 +111,9 @@ newborn = rebootstrap  # the released name
 
 def delete(lab: Lab, name: str) -> None:
     """Delete the namespace `shop`, or without Kubernetes the keys under /shop/. Then compact, so that etcd forgets them."""
+    from fleetrecover.lab import control_plane, workload  # noqa: PLC0415 - `lab --help` needs no cryptography
+    from fleetrecover.lab.api_client import NAMESPACE  # noqa: PLC0415
+
     lab.host(name)
     client = lab.client()
     if lab.state.kubernetes_version:

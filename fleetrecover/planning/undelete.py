@@ -22,7 +22,7 @@ from fleetrecover.cluster.objects import (
 )
 from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import Refused
-from fleetrecover.etcd.history import History, KeyWrite
+from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.language import _
 
 
@@ -99,7 +99,7 @@ _REPLACED = Obstacle("controlled", _("their controller exists and creates what i
 _TERMINATING = Obstacle("terminating", _("their deletion had already begun at that moment"))
 
 
-def last_deletion(history: History, wanted: Wanted) -> int | None:
+def last_deletion(history: KeyHistory, wanted: Wanted) -> int | None:
     """Return the revision at which the last deletion of the namespace or object began; None if the history has none.
 
     Raises Refused if a namespace's value is encrypted, because its contents are deleted long before its key is.
@@ -127,7 +127,7 @@ def refuse_terminating(cluster: RunningCluster, keys: Iterable[bytes]) -> None:
 
 
 def plan_undelete(
-    history: History, wanted: Wanted, revision: int, cluster: RunningCluster, missing_key: Callable[[bytes], str]
+    history: KeyHistory, wanted: Wanted, revision: int, cluster: RunningCluster, missing_key: Callable[[bytes], str]
 ) -> UndeletePlan:
     """Plan to create the wanted keys of a revision that are absent now. Raises Refused.
 
@@ -207,7 +207,7 @@ def _depth(own: ObjectMetadata, owners: Mapping[str, ObjectMetadata]) -> int:
     return depth
 
 
-def _volumes(history: History, revision: int, writes: Sequence[KeyWrite], cluster: RunningCluster) -> Iterator[str]:
+def _volumes(history: KeyHistory, revision: int, writes: Sequence[KeyWrite], cluster: RunningCluster) -> Iterator[str]:
     claims = (each for each in writes if each.key.startswith(b"/registry/persistentvolumeclaims/"))
     volumes = {VOLUMES + name.encode(): each.key for each in claims if (name := objects.volume_of(history.value(each)))}
     there = cluster.existing(volumes) | {each.key for each in writes}
@@ -221,7 +221,7 @@ def _volumes(history: History, revision: int, writes: Sequence[KeyWrite], cluste
             yield _("{volume} is gone, so {claim} will be Lost", **names)
 
 
-def _services(history: History, writes: Sequence[KeyWrite], cluster: RunningCluster) -> Iterator[str]:
+def _services(history: KeyHistory, writes: Sequence[KeyWrite], cluster: RunningCluster) -> Iterator[str]:
     ours = {each.key: history.value(each) for each in writes if each.key.startswith(SERVICES)}
     others = cluster.values(cluster.keys_under(SERVICES)) if ours else {}
     ports = {port: key for key, value in others.items() for port in objects.node_ports(value)}

@@ -12,7 +12,7 @@ from contextlib import suppress
 import pytest
 
 from fleetrecover.etcd import bbolt, snapshot
-from fleetrecover.etcd.history import History
+from fleetrecover.etcd.history import KeyHistory
 from fleetrecover.etcd.replay import replay
 from fleetrecover.etcd.rewind import write_snapshot
 from fleetrecover.etcd.salvage import LogFiles, unbroken_log
@@ -51,7 +51,7 @@ def replayed(cluster, path):
     directory = node.data / "member" / "wal"
     sizes = {each.name: each.stat().st_size for each in directory.glob("*.wal")}
     wal = unbroken_log(LogFiles(sizes, {}, lambda name: (directory / name).read_bytes(), None))
-    history = History(sqlite3.connect(":memory:"), io.BytesIO(), snapshot.reader(io.BytesIO(path.read_bytes())), "")
+    history = KeyHistory(sqlite3.connect(":memory:"), io.BytesIO(), snapshot.reader(io.BytesIO(path.read_bytes())), "")
     replay(history, wal, wal.log.commit, lambda index: None)
     read = snapshot.reader(io.BytesIO((node.data / "member" / "snap" / "db").read_bytes()))
     differs = history.first_difference(bbolt.drive(bbolt.writes_plan("db"), read))

@@ -5,7 +5,7 @@ import sqlite3
 
 from fleetrecover.etcd import snapshot
 from fleetrecover.etcd.clock import LEASES, RevisionClock, renew_time
-from fleetrecover.etcd.history import History
+from fleetrecover.etcd.history import KeyHistory
 from fleetrecover.etcd.protobuf import bytes_field, number_field
 from fleetrecover.etcd.rewind import write_database
 
@@ -25,7 +25,7 @@ class Story:
 
     def __init__(self):
         write_database(empty := io.BytesIO(), {b"key": (), b"meta": ()})
-        self.history = History(sqlite3.connect(":memory:"), io.BytesIO(), snapshot.reader(empty), "")
+        self.history = KeyHistory(sqlite3.connect(":memory:"), io.BytesIO(), snapshot.reader(empty), "")
 
     def put(self, name, value=None, lease=0, **meta):
         self.history.put(key_of(name), stored(name, **meta) if value is None else value, lease)
