@@ -34,7 +34,7 @@ from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.commands import probes
 from fleetrecover.commands import snapshots as commands
-from fleetrecover.commands.kubernetes import encryption_keys
+from fleetrecover.commands.kubernetes import EncryptionKeys, encryption_keys
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.restore import RestoreState, RestoreTool, restore_state
 from fleetrecover.diagnosis.advice import is_rke, on_host, refuse_without_rights, rke_advice
@@ -71,7 +71,7 @@ from fleetrecover.planning.units import HOLD, TOUCHING
 from fleetrecover.records.documents import stages_document
 from fleetrecover.records.results import StepResult
 from fleetrecover.remote import look_at
-from fleetrecover.runtime import runtime_of
+from fleetrecover.runtime import manual, runtime_of
 from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.snapshots.catalogue import SnapshotState, named_time
 from fleetrecover.snapshots.finder import SnapshotFinder
@@ -317,8 +317,11 @@ class _Looker:
         """Add the API servers' encryption keys, if the snapshot has encrypted objects."""
         if not situation.chosen.encrypted:
             return situation
-        probe, hosts = encryption_keys(survey.fleet.etcd.cli), [node.host for node in survey.nodes if node.accessible]
-        found = _good(look_at(hosts, lambda host: NodeReader(host, self.means.transport).read(probe)))
+
+        def look(host: Any) -> EncryptionKeys | None:
+            return NodeReader(host, self.means.transport).read(encryption_keys(runtime_of(survey.fleet, host).cli))
+
+        found = _good(look_at([node.host for node in survey.nodes if node.accessible], look))
         state = self.file.attachments.rke_state if self.file and self.file.attachments else b""
         return replace(
             situation,
@@ -455,7 +458,7 @@ class _Looker:
                 continue
             giver = next((other for other, images in there.items() if image in images), None)
             if giver is None:
-                get = runtime_of(survey.fleet, name).hand.get_image(image)
+                get = manual.pull_image(runtime_of(survey.fleet, name).hand, image)
                 raise Refused(
                     _(
                         "the snapshot cannot be restored on {name}: no node has the image {image}; nothing was changed",
