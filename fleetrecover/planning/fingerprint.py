@@ -13,6 +13,7 @@ import hashlib
 from collections.abc import Mapping
 
 from fleetrecover import steps as s
+from fleetrecover.cluster.bumps import bump_for
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.supervisors import made_by_unit
 from fleetrecover.facts import NodeFacts, Survey
@@ -76,7 +77,7 @@ def basis(survey: Survey, plan: Plan) -> Basis:
     for node in survey.nodes:
         found |= {(node.name, what): value for what, value in _node(node, plan).items()}
     for position, step in enumerate(step for step in plan.steps if not _needs_no_confirmation(survey, step)):
-        found["", f"step {position + 1:3}"] = _step(step)
+        found["", f"step {position + 1:3}"] = _step(survey, step)
     return found
 
 
@@ -126,7 +127,7 @@ def _needs_no_confirmation(survey: Survey, step: s.Step) -> bool:
     return there is not None and (there.id, there.restart_policy) == (step.container_id, step.restart_policy)
 
 
-def _step(step: s.Step) -> str:
+def _step(survey: Survey, step: s.Step) -> str:
     """Describe a step without the member that it contacts and without measured values."""
     name = type(step).__name__
     match step:
@@ -152,7 +153,9 @@ def _step(step: s.Step) -> str:
             # The new term is left out, because members without a leader keep raising theirs.
             return f"{name} on {step.node} as {step.seed.node_id:x}, without {gone}"
         case s.BumpSeed() | s.BumpBooted() | s.Quarantine() if step.bump:
-            return f"{name} on {step.node}, revision raised by {step.bump}"
+            # The real amount follows from the run's id. Without it, a plan from a saved survey matches the operator's.
+            db = survey.node(step.node).db
+            return f"{name} on {step.node}, revision raised by {bump_for(survey, db.revision if db else 0)}"
         case s.AssemblePair():
             return f"{name} on {step.node} from {step.pair.base.label}"
         case s.AdoptSeed():

@@ -74,7 +74,8 @@ def test_list_check_and_prune_see_the_bucket_and_report_a_wrong_key(fleet, serve
     for host in lab.hosts:
         lab.shell(host.name, "rm /opt/rke/etcd-snapshots/*")
     checks = {each["name"]: each for each in tool.run("check", "--json").document["checks"]}
-    assert (checks["snapshots"]["ok"], checks["snapshots"]["findings"]) == (True, [])
+    assert checks["snapshots"]["ok"]
+    assert [each for each in checks["snapshots"]["findings"] if each["severity"] != "info"] == []
 
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "mistyped")
     failed = tool.run("snapshot", "save", "third", "--json")

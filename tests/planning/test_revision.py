@@ -143,3 +143,11 @@ def test_a_saved_plan_keeps_its_amount(amount: int, tmp_path) -> None:
     (tmp_path / "plan.json").write_text(plan_text(document | {"revision": {"action": "raised", "bump": amount}}))
     options = RecoverOptions(saved_bump=read_plan(tmp_path / "plan.json").bump)
     assert bumps(planned(fleet, options)[1]) == [amount]
+
+
+def test_a_later_plan_of_the_same_survey_has_a_larger_bump_and_the_same_fingerprint() -> None:
+    fleet = lost()
+    diagnosis, plan = planned(fleet, RecoverOptions())
+    later = make_plan(fleet.survey(), diagnosis, RecoverOptions(), run="r20270101T000000Z-abcd", started="")
+    assert bumps(later) > bumps(plan)
+    assert fingerprint(fleet.survey(), later) == fingerprint(fleet.survey(), plan)
