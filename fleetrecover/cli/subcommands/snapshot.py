@@ -95,23 +95,24 @@ def save(
         print_json(saved_document(fleet.cluster, saved))
     else:
         print_saved(settings.out, saved)
-    finish = _("fix that, then finish the save: `fleetrecover snapshot save {name}`", name=saved.name)
+    missing = joined("; ", (formatted("{}: {}", node, why) for node, why in saved.placed.items() if why))
     if saved.upload_error:
-        raise StoppedPartWay(
-            _(
-                "the snapshot {saved} was saved, but the upload failed: {upload_error}",
-                saved=saved.name,
-                upload_error=saved.upload_error,
-            ),
-            hint=finish,
+        problem = _(
+            "the snapshot {saved} was saved, but the upload failed: {upload_error}",
+            saved=saved.name,
+            upload_error=saved.upload_error,
         )
-    missing = {node: why for node, why in saved.placed.items() if why}
-    if missing:
-        told = joined("; ", (formatted("{}: {}", node, why) for node, why in missing.items()))
-        raise StoppedPartWay(
-            _("the snapshot {saved} is good, but it is not on every node: {details}", saved=saved.name, details=told),
-            hint=finish,
+    elif missing:
+        problem = _(
+            "the snapshot {saved} is good, but it is not on every node: {details}", saved=saved.name, details=missing
         )
+    else:
+        return
+    finish = _("fix that, then finish the save: `fleetrecover snapshot save {name}`", name=saved.name)
+    if settings.json:  # An error would add a second document to stdout.
+        say(formatted("{} → {}", problem, finish))
+        raise typer.Exit(StoppedPartWay.code)
+    raise StoppedPartWay(problem, hint=finish)
 
 
 Like = Annotated[
