@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from fleetrecover.cluster.alarms import DEFAULT_QUOTA
 from fleetrecover.cluster.bumps import bump_for
 from fleetrecover.cluster.instances import derived, noun_for, own_container
 from fleetrecover.cluster.members import quorum
-from fleetrecover.diagnosis.rules.hosts import DEFAULT_QUOTA
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.etcd.membership import cluster_id, member_id
 from fleetrecover.facts import Definition, NodeFacts, Restored
