@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from fleetrecover.cluster.distributions import foreign_bootstrap, server_of
 from fleetrecover.cluster.histories import is_empty_but_diverged
@@ -20,6 +20,7 @@ from fleetrecover.cluster.obstacles import cannot_run
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.placement import changes, displaced, misplaced
 from fleetrecover.cluster.replica import Replica, rebootstrapped
+from fleetrecover.diagnosis.rules.hosts import obstacle
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import (
@@ -309,7 +310,9 @@ def _cannot_replace(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> st
         return cannot_join(ctx, node, contact)
     if server_of(ctx.survey, node) is None:
         return _("{within} has to be installed there first", within=theirs.program)
-    return spans_filesystems(ctx, node) or lacks_space(ctx, node, contact)
+    # It fetches its certificates when it joins, so none is missing.
+    found = obstacle(ctx.survey, replace(node, certificates=()))
+    return found.message if found is not None else spans_filesystems(ctx, node) or lacks_space(ctx, node, contact)
 
 
 def _prepare_server(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> list[Step]:

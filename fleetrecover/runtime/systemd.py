@@ -223,18 +223,8 @@ class Systemd(ServiceDefinitions):
         return services.neighbours(names)
 
     def restored_by_hand(self, definition: Definition | None, database: str) -> str:
-        """Return instructions for k3s and RKE2, whose own restore needs a checksum (`pkg/etcd/etcd.go`, `Restore`)."""
-        own = self.within(definition) if definition is not None else ""
-        if not own:
-            return ""
-        path = quote(database)
-        return _(
-            "as root on that host, `cp {path} /root/etcd.db && openssl dgst -sha256 -binary {path} >> /root/etcd.db` "
-            "makes a copy with a checksum, and `{own} server --cluster-reset "
-            "--cluster-reset-restore-path=/root/etcd.db` restores it",
-            path=path,
-            own=own,
-        )
+        """Return nothing: `snapshot restore` takes a member's database."""
+        return ""
 
     def restore_tool(self, image: str) -> Probe[RestoreTool]:
         """Probe the host's restore tool."""

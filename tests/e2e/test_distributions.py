@@ -124,6 +124,20 @@ def test_a_first_server_without_server_and_token_joins_in_a_resumed_run(fleet: F
 
 
 @pytest.mark.slow
+def test_a_first_server_that_founded_another_cluster_rejoins_the_survivors(fleet: Fleet) -> None:
+    """Its new cluster has the old one's id, and another CA."""
+    lab, tool, written = as_installed(fleet)
+    lab.shell("etcd1", f"systemctl stop k3s; echo 'cluster-init: true' >{CONFIG}")
+    lab.wipe("etcd1")
+    lab.shell("etcd1", "systemctl start k3s")
+    refused = tool.run("recover", "--yes", lab.name)
+    assert (refused.code, "no side is ahead" in refused.err) == (12, False), refused.err
+    done = tool.recover(lab.name, "--survivor", "etcd2").document
+    assert lab.shell("etcd1", f"cat {SERVER}/db/etcd.fleetrecover/{done['run']}/server-files/token") == "refounded\n"
+    assert_ready(lab, tool, written)
+
+
+@pytest.mark.slow
 def test_a_single_server_that_hangs_is_fenced_and_gets_the_bastions_programs(fleet: Fleet) -> None:
     lab, tool, written = as_installed(fleet, 1)
     BREAKAGES["tear-db"](lab, "etcd1")
@@ -151,7 +165,7 @@ def test_snapshots_go_both_ways_with_the_inventory_that_init_writes(fleet: Fleet
     checked = tool.run("check")
     assert checked.code == 0, checked.out
     lab.client().put("/later", "lost")
-    restored = tool.run("snapshot", "restore", theirs["name"], "--replace-living", "--yes", lab.name)
+    restored = tool.run("snapshot", "restore", theirs["names"][0], "--replace-living", "--yes", lab.name)
     assert restored.code == 0, restored.err
     assert_ready(lab, tool, written)
     assert lab.client().get("/later") is None

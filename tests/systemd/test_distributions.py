@@ -212,11 +212,3 @@ def test_the_settings_for_a_join_are_private_and_go_away_again(tmp_path, shell):
     assert server(tmp_path, {}).server.joining
     assert run(shell, distributions.end_join(str(config)).command).returncode == 0
     assert not server(tmp_path, {}).server.joining
-
-
-def test_a_database_is_restored_by_the_program_itself() -> None:
-    """It has the etcd inside, and no etcdutl: it takes what ends with its checksum."""
-    [one] = found(part(UNIT, f"inner={HOME}/config", name="k3s"), files={f"{HOME}/config": SETTINGS}, wanted="k3s")
-    told = Systemd().restored_by_hand(one.spec, "/var/lib/x/db")
-    assert "openssl dgst -sha256 -binary /var/lib/x/db >> /root/etcd.db`" in told
-    assert "`k3s server --cluster-reset --cluster-reset-restore-path=/root/etcd.db`" in told
