@@ -187,6 +187,8 @@ def runtimes(text: str, nodes: int) -> tuple[str, ...]:
         raise InputError(
             _("unknown lab runtime {unknown!r}", unknown=unknown), hint=_("one of: {choices}", choices=", ".join(KINDS))
         )
+    if len(set(words)) > 1 and not UNITS.keys().isdisjoint(words):
+        raise InputError(_("k3s and RKE2 servers only join servers of their own kind"), hint=_("give one runtime"))
     if len(words) not in (1, nodes):
         raise InputError(
             _("{count} runtimes for {nodes} hosts", count=len(words), nodes=nodes),

@@ -230,8 +230,8 @@ class Distribution(SystemdHost):
             f"{'touch' if spec.name == lab.state.hosts[0].name else 'rm -f'} /etc/rancher/cluster-init\n"
             f"systemctl daemon-reload; systemctl enable {self.unit}.service",
         )
-        if start:
-            lab.shell(spec.name, f"systemctl start --no-block {self.unit}.service")
+        if start:  # it is active once it has joined and is a voter
+            lab.shell(spec.name, f"systemctl start {self.unit}.service", timeout=600)
 
     def filled(self, text: str, **more: str) -> str:
         """Fill the placeholders in a text with the common values and `more`."""
