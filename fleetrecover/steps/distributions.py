@@ -64,3 +64,6 @@ class Rejoin(ActionStep):
             _("it is a voter, and a linearizable read succeeds there"),
             rt=rt,
         )
+
+    def told(self) -> str:
+        return self.name

@@ -76,11 +76,23 @@ def loss_window(choice: Choice | None, survey: Survey, members: Sequence[Cluster
     start = _start(survey, survey.node(choice.survivor))
     if manifest is not None and (manifest.survivor, manifest.loss_start) == (choice.survivor, start):
         return recorded
-    hosts = {member.label: member.host for member in members}
-    signs = [last_seen(survey, survey.node(host)) if (host := hosts.get(label)) else None for label in missing]
+    stopped = _last_stop(survey, missing, members)
     # The times are cut off at the second. The members that --survivor passes over may have gone on for longer.
-    end = max(int(sign[0]) + 1 for sign in signs if sign) if signs and all(signs) and not choice.loses else None
+    end = int(stopped[0]) + 1 if stopped is not None and not choice.loses else None
     return LossWindow.between(start, end, missing)
+
+
+def _last_stop(
+    survey: Survey, missing: Sequence[str], members: Sequence[ClusterMember]
+) -> tuple[float, str, str] | None:
+    """Return the time, evidence and name of the missing member that was seen last; None if any left no trace."""
+    hosts = {member.label: member.host for member in members}
+    signs = [
+        (*sign, label)
+        for label in missing
+        if (host := hosts.get(label)) and (sign := last_seen(survey, survey.node(host)))
+    ]
+    return max(signs) if signs and len(signs) == len(missing) else None
 
 
 def _open_reset(survey: Survey) -> tuple[RunManifest | None, bool]:
@@ -111,6 +123,13 @@ def may_miss(choice: Choice, survey: Survey, known: Sequence[ClusterMember]) -> 
         who = _("{needed} of {missing}", needed=needed, missing=joined(", ", choice.missing))
         who = joined(_(" and "), choice.missing) if len(choice.missing) == needed == 2 else who
         sentences.append(_("only writes that {user} committed without the readable members are at risk", user=who))
+    if (stopped := _last_stop(survey, choice.missing, known)) is not None:
+        moment, evidence, label = stopped
+        sentences.append(
+            _("{label} was seen last, {time} ({subject})", label=label, time=iso(moment), subject=evidence)
+        )
+    else:
+        sentences.append(_("no disk shows when the missing members stopped; your monitoring or hypervisor may"))
     if (rate := entries_per_second(survey.node(choice.survivor))) is not None:
         sentences.append(_("{survivor} was writing {rate:.1f} entries a second", survivor=choice.survivor, rate=rate))
     return tuple(sentences)
