@@ -16,7 +16,7 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.runs import find_open_run, run_of
 from fleetrecover.etcd.wal import parse_name
 from fleetrecover.facts import Container, NodeFacts, RunManifest, Survey
-from fleetrecover.language import _, joined
+from fleetrecover.language import _, counted, joined
 from fleetrecover.survivor.choice import Choice, ProofKind
 from fleetrecover.util.timestamps import iso, seconds
 
@@ -128,8 +128,15 @@ def may_miss(choice: Choice, survey: Survey, known: Sequence[ClusterMember]) -> 
         sentences.append(
             _("{label} was seen last, {time} ({subject})", label=label, time=iso(moment), subject=evidence)
         )
-    else:
-        sentences.append(_("no disk shows when the missing members stopped; your monitoring or hypervisor may"))
+    log = survey.node(choice.survivor).log
+    if window.last_write is None and log is not None and (failed := log.hard_state.term - log.last.term) > 0:
+        sentences.append(
+            _(
+                "{survivor} logged {elections} after its last write, so its file times do not date that write",
+                survivor=choice.survivor,
+                elections=counted(failed, "failed election"),
+            )
+        )
     if (rate := entries_per_second(survey.node(choice.survivor))) is not None:
         sentences.append(_("{survivor} was writing {rate:.1f} entries a second", survivor=choice.survivor, rate=rate))
     return tuple(sentences)

@@ -137,8 +137,8 @@ def test_how_much_a_missing_member_may_hold_is_told_as_a_window_and_a_rate() -> 
     assert found.choice is not None
     told = found.choice.may_miss
     assert told[0] == "Writes after 2026-01-02 11:58:18 UTC may be lost."
-    assert "no disk shows when" in told[2] and "2.0 entries a second" in told[3]
-    assert codes(found).count("may-be-missing") == 4
+    assert "2.0 entries a second" in told[2]
+    assert codes(found).count("may-be-missing") == 3
 
 
 def test_what_is_started_again_on_an_emptied_disk_is_no_sign_of_the_data_that_was_there() -> None:

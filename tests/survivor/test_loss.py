@@ -80,6 +80,11 @@ def test_the_window_runs_from_the_last_lease_until_the_last_missing_member_stopp
     assert says in told(survivor, *missing)[0]
 
 
+def test_failed_elections_explain_an_unknown_start() -> None:
+    assert "logged 5 failed elections" in told(chief(term=7, renewed=None), gone(2))[1]
+    assert told(chief(term=7), gone(2))[1:] == []
+
+
 def test_the_evidence_for_the_end_of_the_window_is_named() -> None:
     evidence = "etcd3 was seen last, 2026-01-02 11:58:50 UTC (its container exited)"
     assert evidence in told(chief(*SIGNS), ended(2, BEFORE), ended(3, AFTER))
