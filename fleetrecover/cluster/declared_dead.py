@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
+from fleetrecover.cluster.histories import is_given_up
 from fleetrecover.cluster.members import ClusterMember, members_of, members_of_list
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import rebootstrapped
@@ -33,7 +34,9 @@ def resolved(survey: Survey, wish: RecoverOptions) -> RecoverOptions:
     words = wish.dead - hosts - {member for _, member in wish.meant}
     if not words:
         return wish
-    known = tuple(_known_members(survey))
+    # The side that `--survivor` gives up may have the same member ids on other hosts.
+    chosen = [node.log.configuration_at_end for node in survey.nodes if node.name == wish.survivor and node.log]
+    known = (*(member for each in chosen for member in members_of(survey, each)), *_known_members(survey))
     found = {word: _resolve_one(survey, word, known) for word in words}
     members = {(word, to) for word, to in found.items() if to is not None}
     dead = frozenset(found.get(word) or word for word in wish.dead)
@@ -72,6 +75,8 @@ def dead_argument_for(survey: Survey, seat: ClusterMember) -> str:
     """Return the `--dead` argument for a member: its host's name, else its own name if that is unambiguous, else its id."""
     if seat.host is not None:
         return seat.host
+    if any(map(is_given_up, survey.nodes)):
+        return hex_id(seat.id)  # the name may mean another member in the data that is given up
     hosts = {node.name for node in survey.nodes}
     named = {(other.id, other.host) for other in _known_members(survey) if other.name == seat.name}
     alone = all(member == seat.id or host is None for member, host in named)

@@ -309,6 +309,13 @@ def survivor_in(side: History) -> NodeFacts | None:
     return healthy[0] if healthy else max(voters, key=lambda pair: pair[0], default=(None, None))[1]
 
 
+def is_best_of(side: History, survivor: NodeFacts) -> bool:
+    """Return whether a survivor has all that its side has. `--survivor` would otherwise skip a salvage or a fuller disk."""
+    rest = (node for node in side.nodes if survivor_in(History((node,))) is None)
+    fuller = any((Replica.of(node).revision or 0) > (Replica.of(survivor).revision or 0) for node in rest)
+    return survivor.healthy or not (fuller or survivor.damage)
+
+
 def can_give_up(survey: Survey, kept: History, other: History) -> bool:
     """Return whether `recover` may fence and replace the side `other` in order to keep `kept`.
 
@@ -316,6 +323,9 @@ def can_give_up(survey: Survey, kept: History, other: History) -> bool:
     ours only if that leader and all its members are in the inventory, and the two sides claim a host in common.
     """
     if kept.empty and not other.empty:
+        return False
+    # The operator has decided one conflict, and has not been shown this second one.
+    if any(map(is_given_up, survey.nodes)) and best_history((kept, other)) is other:
         return False
     leaders = {node.status.leader_id for node in other.nodes if node.status is not None} - {0}
     if not leaders or not leaders <= {own_id(node) for node in other.nodes}:
@@ -335,11 +345,20 @@ def _claimed_hosts(survey: Survey, side: History) -> set[str | None]:
     return claimed
 
 
+GIVEN_UP = "given-up"
+"""The problem kind for data that `--survivor` gives up, and the suffix of data that the operator moved for that reason."""
+
+
+def is_given_up(node: NodeFacts) -> bool:
+    """Return whether `without_data_of` has hidden the node's data."""
+    return node.log_problem is not None and node.log_problem.kind == GIVEN_UP
+
+
 def without_data_of(survey: Survey, hosts: Collection[str]) -> Survey:
     """Return the survey as if these hosts' data were unusable, so that a plan fences them, backs it up and replaces it."""
     if not hosts:
         return survey
-    problem = Problem("missing", _("--survivor gives its data up"))
+    problem = Problem(GIVEN_UP, _("--survivor gives its data up"))
 
     def blank(node: NodeFacts) -> NodeFacts:
         silent = replace(node, status=None, status_problem=None, members=None, alarms=None, check=None, pair=None)

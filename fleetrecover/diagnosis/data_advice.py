@@ -6,7 +6,7 @@ import posixpath
 from collections.abc import Collection, Sequence
 from shlex import quote
 
-from fleetrecover.cluster.histories import History, best_history, can_give_up, survivor_in
+from fleetrecover.cluster.histories import GIVEN_UP, History, best_history, can_give_up, is_best_of, survivor_in
 from fleetrecover.cluster.interrupted import has_staged_seed, seeded_nodes, survivor_lost_after_undo, survivor_replaced
 from fleetrecover.cluster.lineage import BackupLead, backups_of, is_original
 from fleetrecover.cluster.options import Remedy
@@ -179,19 +179,22 @@ def continue_from_advice(
 
 def _keeping(survey: Survey, side: History, others: Sequence[History], *, by_hand: bool) -> str:
     """Return the steps that keep one side's data and give up the others'."""
-    if restore := from_database(survey, side):
+    # Once an empty side is stopped, `recover` may salvage more than a restore of the database has.
+    all_empty = all(other.empty for other in others) and any(node.living for other in others for node in other.nodes)
+    if not all_empty and (restore := from_database(survey, side)):
         return restore
     if (run := run_against(side, others)) is not None:
         return _("`fleetrecover undo {run}` (that run recovers from the other side), and check again", run=run)
     survivor = survivor_in(side)
-    if survivor is not None and not by_hand and all(can_give_up(survey, side, other) for other in others):
+    by_hand = by_hand or not all(can_give_up(survey, side, other) for other in others)
+    if survivor is not None and not by_hand and is_best_of(side, survivor):
         return suggest("`{recover}`", recover=recover_from(survivor.name))
-    told = [(node.host, move_away(survey, node, GIVEN_UP)) for other in others for node in other.nodes]
+    told = [
+        (node.host, move_away(survey, node, "" if other.empty and node.living else GIVEN_UP))
+        for other in others
+        for node in other.nodes
+    ]
     return suggest("{lines}, then `{recover}`", lines=", ".join(f"`{line}`" for line in on_hosts(survey.fleet, told)))
-
-
-GIVEN_UP = "given-up"
-"""The suffix of data that the operator has moved away on purpose."""
 
 
 def from_database(survey: Survey, side: History) -> str | None:

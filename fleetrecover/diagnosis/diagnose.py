@@ -40,9 +40,13 @@ def diagnose(survey: Survey, wish: RecoverOptions) -> Diagnosis:
     wish = resolved(survey, wish)
     found = _judge(survey, wish)
     given_up: tuple[str, ...] = ()
-    while more := _given_up(without_data_of(survey, given_up), found, wish.survivor):
+    # `--survivor` answers the conflict that the operator was shown, which is the one without that option.
+    shown = (
+        _judge(survey, replace(wish, survivor=None)) if wish.survivor and found.cause and found.cause.sides else found
+    )
+    while more := _given_up(without_data_of(survey, given_up), shown, wish.survivor):
         given_up += more
-        found = _giving_up(survey, _judge(without_data_of(survey, given_up), wish), given_up)
+        shown = found = _giving_up(survey, _judge(without_data_of(survey, given_up), wish), given_up)
     # Every suggested command repeats `--dead`, so that the operator is not asked for it again.
     dead = _dead_arguments(wish)
     findings = tuple(_declaring(each, dead) for each in found.findings)

@@ -462,7 +462,8 @@ def test_one_voters_log_is_enough_for_a_side_to_need_no_restore(writes: int) -> 
     other = node(3, log(3, [(1, 3), (3, 5)], writes=writes))
     seen = survey(node(1, db=database(9)), node(2, written(2, 9)), other)
     told = conflict_advice(seen, [History(seen.nodes[:2]), History((other,))])
-    assert "`fleetrecover recover --survivor etcd2`" in told and "restore" not in told
+    assert "then `fleetrecover recover`" in told and "restore" not in told
+    assert "--survivor etcd2" not in told, "it would give up etcd1's fuller database without a word"
 
 
 @pytest.mark.parametrize("older", [kept("etcd2", "repair"), kept("etcd2", finished=True, stale=True)])

@@ -16,7 +16,6 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.versions import MOVED
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab import Lab, breaks, rke, systemd
-from fleetrecover.lab.image import image_name
 from fleetrecover.remote import open_transport
 from fleetrecover.runtime import manual
 from fleetrecover.survey.collect import take_survey
@@ -110,7 +109,7 @@ def test_a_container_is_built_from_an_image_that_has_to_be_pulled(fleet: Fleet) 
     lab, tool = fleet(1)
     keys, image = lab.client().fill("/k/", 5), f"127.0.0.1:5000/etcd:v{lab.version}"
     lab.write("etcd1", "/root/registry.py", Path(__file__).with_name("registry.py").read_bytes())
-    lab.shell("etcd1", f"docker rm -f etcd; docker save -o /root/image.tar {image_name(lab.version)}")
+    lab.shell("etcd1", f"docker rm -f etcd; docker save -o /root/image.tar {rke.image_name(lab.version)}")
     server = lab.shell("etcd1", "setsid python3 /root/registry.py /root/image.tar 5000 >/dev/null 2>&1 & echo $!")
     try:
         refused = tool.run("recover", "--yes", lab.name, "--image", image)

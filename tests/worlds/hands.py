@@ -209,6 +209,8 @@ def other_effects(world: World, host: Host, step: s.Step) -> Iterator[Effect]:
             yield partial(_update_member, world, about)
         case "RemoveLeftover":
             yield partial(_remove_named, world, host, about.name, about.made_by, "")
+        case "Preserve":
+            yield partial(_create, world, host, about)
         case "BeginUndo":
             yield partial(_mark, host, step.paths.run, undoing=True)
         case other:
@@ -419,6 +421,13 @@ def _wait(world: World, names: Sequence[str]) -> None:
         if process is not None and process.serving:
             return
     raise CommandFailed(names[0], "it did not answer a linearizable read within 90 s", exit_code=1)
+
+
+def _create(world: World, host: Host, step: s.Preserve) -> None:
+    if host.named(step.keep_as) is None:
+        labels = {RUN_LABEL: step.paths.run, ROLE_LABEL: Role.TWIN.value}
+        made = _container_like(world, host, f"twin-{step.paths.run}-{host.number}", step.keep_as, labels)
+        host.containers.append(replace(made, state="created", restart_policy="no"))
 
 
 def _rebuild(world: World, host: Host, step: s.StartRebuilt | s.StartNew) -> None:

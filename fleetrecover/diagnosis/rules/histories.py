@@ -7,7 +7,7 @@ from collections.abc import Callable, Hashable, Sequence
 from dataclasses import replace
 from itertools import combinations
 
-from fleetrecover.cluster.histories import History, best_history, by_cluster, serving_nodes
+from fleetrecover.cluster.histories import GIVEN_UP, History, best_history, by_cluster, serving_nodes
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.lineage import restore_records
 from fleetrecover.cluster.members import addresses_of, host_of_url, own_id
@@ -21,7 +21,6 @@ from fleetrecover.cluster.runs import last_recovery
 from fleetrecover.cluster.wiped import was_chosen
 from fleetrecover.diagnosis.advice import on_hosts, set_aside, to_copy_out
 from fleetrecover.diagnosis.data_advice import (
-    GIVEN_UP,
     conflict_advice,
     continue_from_advice,
     keep_or_switch_advice,

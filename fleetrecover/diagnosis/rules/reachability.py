@@ -12,6 +12,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from fleetrecover.cluster.declared_dead import dead_argument_for, dead_but_responding, resolved, ssh_responds
+from fleetrecover.cluster.histories import is_given_up
 from fleetrecover.cluster.leaders import leading
 from fleetrecover.cluster.members import ClusterMember, locate_members, voting
 from fleetrecover.cluster.options import RecoverOptions
@@ -255,7 +256,8 @@ def _advice_for_silent(survey: Survey, names: str, command: str, *, has_hosts: b
         return _(
             "make {names} reachable; or, if gone for good and powered off: {command}", names=names, command=command
         )
-    unread = ", ".join(node.name for node in survey.nodes if node.accessible and node.has_member and node.log is None)
+    there = (node for node in survey.nodes if node.accessible and node.has_member and not is_given_up(node))
+    unread = ", ".join(node.name for node in there if node.log is None)
     if unread:
         return _(
             "the data on {unread} is unreadable and may belong to {names}. If it does, or if that member's disk was "

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from fleetrecover.cluster.histories import History
+from fleetrecover.cluster.histories import GIVEN_UP, History
 from fleetrecover.cluster.instances import noun_for, own_container
 from fleetrecover.cluster.lineage import fork_points
 from fleetrecover.cluster.options import RecoverOptions
@@ -251,7 +251,7 @@ def restarted_wal_finding(live: Iterable[NodeFacts]) -> Finding | None:
 
 
 CODE = "log-unread"
-LOOKED_AT = frozenset({"missing", "corrupt", FORBIDDEN, IN_CONTAINER})
+LOOKED_AT = frozenset({"missing", "corrupt", GIVEN_UP, FORBIDDEN, IN_CONTAINER})
 """The kinds of WAL problem after which we know what is on the disk, or which have their own finding."""
 
 
