@@ -35,6 +35,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from typing import Self
 
 from fleetrecover.language import _, formatted
 
@@ -48,6 +49,14 @@ class FleetRecoverError(Exception):
         super().__init__(message)
         self.message = message
         self.hint = hint
+        self.problem = message  # without the assurance that `unchanged` adds
+
+    @classmethod
+    def unchanged(cls, problem: str, *, hint: str | None = None) -> Self:
+        """Return the error with the assurance that nothing was changed. A run that is under way shows only `problem`."""
+        error = cls(_("{message}; nothing was changed", message=problem), hint=hint)
+        error.problem = problem
+        return error
 
 
 class UsageError(FleetRecoverError):

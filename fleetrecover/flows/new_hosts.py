@@ -80,17 +80,15 @@ class DefinitionFinder:
 
     def _check_rke(self, settings: RkeEtcd, targets: Sequence[NodeFacts]) -> None:
         if services := [node.name for node in targets if named_by_unit(self.fleet, node.host)]:
-            raise Refused(
+            raise Refused.unchanged(
                 _(
-                    "RKE runs etcd in a container, but the inventory has a service on {services}; nothing was changed",
+                    "RKE runs etcd in a container, but the inventory has a service on {services}",
                     services=", ".join(services),
                 ),
                 hint=_("install etcd's unit on one of the hosts, then run the same command again"),
             )
         if not settings.image:
-            raise Refused(
-                _("RKE's configuration names no etcd image; nothing was changed"), hint=_("add --image IMAGE")
-            )
+            raise Refused.unchanged(_("RKE's configuration names no etcd image"), hint=_("add --image IMAGE"))
 
     def _given(self) -> Source | None:
         if self.like is None:
@@ -130,10 +128,9 @@ class DefinitionFinder:
                 )
                 return (OldMember(*found),)
         if bad:
-            raise Refused(
+            raise Refused.unchanged(
                 _(
-                    "no node has an etcd {noun}, and the definitions saved by earlier runs are unusable: {bad}; "
-                    "nothing was changed",
+                    "no node has an etcd {noun}, and the definitions saved by earlier runs are unusable: {bad}",
                     noun=noun_for(survey),
                     bad=joined("; ", bad),
                 ),
@@ -172,8 +169,8 @@ class DefinitionFinder:
         if self.image:
             self._note(_("{problem}; using RKE1's standard container", problem=problem))
             return RkeEtcd(self.image)
-        raise Refused(
-            _("no host has an etcd {noun}, and {problem}; nothing was changed", noun=noun, problem=problem),
+        raise Refused.unchanged(
+            _("no host has an etcd {noun}, and {problem}", noun=noun, problem=problem),
             hint=_(
                 "for RKE1, add --like cluster.rkestate to `recover` or `snapshot restore`, "
                 "or --image IMAGE for its standard container. Otherwise give "
@@ -235,9 +232,7 @@ def check_ready(survey: Survey, transport: Transport, made: Mapping[str, Made]) 
     found: dict[str, tuple[tuple[str, ...], set[str]]] = {}
     for name, value in look_at([survey.node(name).host for name in made], look).items():
         if isinstance(value, RemoteError):
-            raise Undetermined(
-                _("{message}; nothing was changed", message=value.message), hint=_("run the same command again")
-            ) from value
+            raise Undetermined.unchanged(value.message, hint=_("run the same command again")) from value
         found[name] = value
     lacking = set(images).difference(*(there for __, there in found.values()))
     missing = {
@@ -263,7 +258,7 @@ def check_ready(survey: Survey, transport: Transport, made: Mapping[str, Made]) 
         "; ",
         (_("{name} lacks {items}", name=name, items=joined(", ", items)) for name, items in missing.items() if items),
     )
-    raise Refused(
-        _("etcd could not start on the new hosts: {listed}; nothing was changed", listed=listed),
+    raise Refused.unchanged(
+        _("etcd could not start on the new hosts: {listed}", listed=listed),
         hint=_("{steps}, then run the same command again", steps=joined(_(" and "), steps)),
     )

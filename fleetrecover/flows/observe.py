@@ -26,7 +26,6 @@ from fleetrecover.facts import Survey, WorkDir
 from fleetrecover.flows.new_hosts import DefinitionFinder, places_like, survivor_definition
 from fleetrecover.flows.salvage import examined
 from fleetrecover.flows.session import new_run, unless_held
-from fleetrecover.language import _
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning.conclusion import Conclusion, combine, left_out, refused
 from fleetrecover.planning.methods.estimates import BULK, Link
@@ -199,13 +198,13 @@ def refuse(diagnosis: Diagnosis) -> None:
     """Raise Refused or Undetermined if the diagnosis allows no safe action."""
     forbids = diagnosis.refusal
     if forbids is not None:
-        raise Refused(_("{message}; nothing was changed", message=forbids.message), hint=forbids.advice or None)
+        raise Refused.unchanged(forbids.message, hint=forbids.advice or None)
     if diagnosis.remedy is not Remedy.BLOCKED:
         return
     hint = diagnosis.cause.advice if diagnosis.cause else None
     if diagnosis.verdict is Verdict.UNDETERMINED:
-        raise Undetermined(_("{message}; nothing was changed", message=diagnosis.why), hint=hint)
-    raise Refused(_("{message}; nothing was changed", message=diagnosis.why), hint=hint)
+        raise Undetermined.unchanged(diagnosis.why, hint=hint)
+    raise Refused.unchanged(diagnosis.why, hint=hint)
 
 
 def concluded(

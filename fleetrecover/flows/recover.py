@@ -330,9 +330,12 @@ class _Run:
         try:
             return look(self.means, self.wish, run=plan.run)
         except (Undetermined, Refused) as error:
-            said = error.message.removesuffix(_("; nothing was changed"))
             raise StoppedPartWay(
-                _("run {run} has started but cannot continue: {details}; nothing was lost", run=plan.run, details=said),
+                _(
+                    "run {run} has started but cannot continue: {details}; nothing was lost",
+                    run=plan.run,
+                    details=error.problem,
+                ),
                 hint=go_on_or_back(error.hint, plan.run, undoable=plan.undoable),
             ) from error
 

@@ -54,6 +54,7 @@ def conclude(survey: Survey, wish: RecoverOptions, hashes: Hashes | None = None)
 
 
 VERIFICATION_FAILED = FindingType("not-whole", Severity.WARNING, "{name}: {detail}")
+_CONTENTS_DIFFER = VERIFICATION_FAILED.variant(N_("the members' contents differ: {detail}"))
 
 
 def combine(
@@ -65,7 +66,12 @@ def combine(
     checks = tuple(check for check in judgement.checks if not check.compares_content or hashes is not None)
     bad = [check for check in checks if not check.ok]
     if diagnosis.verdict is Verdict.HEALTHY and bad:
-        found = [VERIFICATION_FAILED.on(None, name=check.name, detail=check.detail, advice=check.cure) for check in bad]
+        found = [
+            (_CONTENTS_DIFFER if check.compares_content and not check.unknown else VERIFICATION_FAILED).on(
+                None, name=check.name, detail=check.detail, advice=check.cure
+            )
+            for check in bad
+        ]
         why = _("the cluster has quorum, but {message}", message=joined("; ", (finding.message for finding in found)))
         diagnosis = replace(
             diagnosis, verdict=Verdict.DEGRADED, why=why, findings=ranked([*found, *diagnosis.findings])
@@ -268,9 +274,7 @@ PLAN_REFUSED = FindingType(REFUSED, Severity.ERROR, "{problem}")
 
 def refused(diagnosis: Diagnosis, error: Refused) -> Diagnosis:
     """Return the diagnosis, blocked by the planner's refusal."""
-    cause = PLAN_REFUSED.on(
-        None, problem=error.message.removesuffix(_("; nothing was changed")), advice=error.hint or ""
-    )
+    cause = PLAN_REFUSED.on(None, problem=error.problem, advice=error.hint or "")
     findings = ranked([*diagnosis.findings, cause])
     return replace(diagnosis, remedy=Remedy.BLOCKED, findings=findings, cause=cause)
 

@@ -41,7 +41,7 @@ def require_movable_data(ctx: PlanContext, node: NodeFacts) -> None:
         raise Refused(
             formatted("{}: {}", node.name, why),
             hint=_(
-                "stop etcd, copy the data into one directory with `cp -aL`, and use that as the data directory. Or "
+                "stop etcd, copy the data into one directory without links, and use that as the data directory. Or "
                 "choose another survivor: --survivor NAME"
             ),
         )

@@ -57,9 +57,9 @@ def from_rke_settings(
     for node in targets:
         address = peer_address(survey, seats, node)
         if kind_of(survey.fleet, node.host) == "static-pod":
-            raise Refused(
+            raise Refused.unchanged(
                 _(
-                    "{node} has no etcd manifest, and RKE's container is no static pod; nothing was changed",
+                    "{node} has no etcd manifest, and RKE's container is no static pod",
                     node=node.name,
                 ),
                 hint=_("put kubeadm's etcd.yaml into the kubelet's directory, then run the same command again"),

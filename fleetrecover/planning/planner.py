@@ -64,8 +64,8 @@ def make_plan(
         # An etcd that cannot be fenced could restart on the data while it is being moved.
         why = rt.cannot_fence(node.cli_version) if node.cli_version is not None else ""
         if why:
-            raise Unsupported(
-                _("{node}: {reason}; nothing was changed", node=node.name, reason=why),
+            raise Unsupported.unchanged(
+                _("{node}: {reason}", node=node.name, reason=why),
                 hint=_("use one of these: {fences_from}", fences_from=FENCES_FROM),
             )
     known = diagnosis.open_run
@@ -80,7 +80,7 @@ def make_plan(
     check_plan(survey.fleet, plan)
     blocker = blocking_finding(survey, plan.steps)
     if blocker is not None:
-        raise Refused(_("{message}; nothing was changed", message=blocker.message), hint=blocker.advice or None)
+        raise Refused.unchanged(blocker.message, hint=blocker.advice or None)
     return plan
 
 

@@ -170,9 +170,9 @@ def _with_removals(ctx: PlanContext, prepare: Stage | None, contact: NodeFacts, 
     healthy = {member.id for member in voters if _is_healthy(ctx, member)}
     away = [member.label for member in voters if member.id not in healthy | gone]
     if away and healthy & gone:
-        raise Refused(
+        raise Refused.unchanged(
             _(
-                "the content of {unreachable} cannot be compared with that of the survivor; nothing was changed",
+                "the content of {unreachable} cannot be compared with that of the survivor",
                 unreachable=", ".join(away),
             ),
             hint=_("start etcd there, or declare the host --dead, and run the same command again"),

@@ -33,6 +33,7 @@ from fleetrecover.planning.restore_members import (
 from fleetrecover.planning.run_record import base_manifest
 from fleetrecover.planning.space import SPACE_MARGIN
 from fleetrecover.planning.units import aside_targets, units_of_plan
+from fleetrecover.runtime import manual
 from fleetrecover.steps import (
     AdoptRestored,
     AwaitQuorum,
@@ -151,9 +152,10 @@ def _with_units(ctx: PlanContext, stages: Sequence[Stage | None], targets: Seque
         for step in units.hold(node):
             ctx.notes.append(
                 _(
-                    "the unit {unit} on {node}, which is declared dead, stays blocked: run `systemctl disable {unit}` "
+                    "the unit {unit} on {node}, which is declared dead, stays blocked: run `{disable}` "
                     "there before you clean this run",
                     unit=step.unit,
+                    disable=manual.disable_unit(step.unit),
                     node=node.name,
                 )
             )

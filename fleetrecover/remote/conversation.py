@@ -18,6 +18,7 @@ from fleetrecover.errors import LoginFailed, OutcomeUnknown, RemoteError, SudoFa
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 from fleetrecover.remote.script import OPENING, Cutter, Flood, Script, batch_script, seconds
+from fleetrecover.runtime import manual
 
 OVERTIME = bounds.OVERTIME
 _AT_ONCE = 4 * bounds.MIB
@@ -304,9 +305,9 @@ def engine_failed(host: str, user: str, said: str, cli: str) -> LoginFailed:
             details=said or _("no error output"),
         ),
         hint=_(
-            "run `systemctl start {cli}` as root on the node and try again. You can also log in as root, or set `sudo "
+            "run `{start}` as root on the node and try again. You can also log in as root, or set `sudo "
             "= true` under [ssh] in hosts.toml",
-            cli=cli,
+            start=manual.start_unit(cli),
         ),
     )
 

@@ -37,7 +37,7 @@ from fleetrecover.errors import FleetRecoverError, FormatError, Unsupported
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Definition, Role
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
-from fleetrecover.runtime import pod_manifest
+from fleetrecover.runtime import manual, pod_manifest
 from fleetrecover.runtime.base import Defined, InstanceState, Listed, Read
 from fleetrecover.runtime.container_definitions import ContainerDefinitions
 from fleetrecover.runtime.container_facts import defined_by
@@ -115,7 +115,7 @@ class PodManualCommands:
             )
         if "permission denied" in said:
             return _("only root may use the container runtime: set `sudo = true` under [ssh] in hosts.toml")
-        start = typed(f"systemctl start {'crio' if 'crio' in said else 'containerd'}")
+        start = typed(manual.start_unit("crio" if "crio" in said else "containerd"))
         return _(
             "start the container runtime with `{start}`. Until then, etcd cannot be stopped or started there",
             start=start,

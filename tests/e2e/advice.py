@@ -30,7 +30,7 @@ def quoted(text: str) -> list[str]:
 
 def type_lines(text: str, **placeholders: str) -> None:
     """Type every `ssh` line of a text on this machine, in order. Each must succeed."""
-    lines = [line for line in quoted(text) if line.startswith(("ssh ", "for host in "))]
+    lines = [line for line in quoted(text) if line.startswith(("ssh ", "for host in ")) and "@" in line]
     assert lines, text
     for line in lines:
         typed = re.sub(r"\b[A-Z]{3,}\b", lambda word: placeholders.get(word[0], word[0]), line)

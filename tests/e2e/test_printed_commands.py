@@ -158,6 +158,8 @@ def test_etcdctl_commands_repair_a_stale_peer_url_and_cancel_a_downgrade(fleet: 
     member = lab.etcdctl("etcd1", "member", "list").stdout.partition(",")[0]
     urls = ",".join(f"https://{lab.state.hosts[0].address}:{port}" for port in (2380, 2381))
     assert lab.etcdctl("etcd1", "member", "update", member, f"--peer-urls={urls}").returncode == 0
+    lab.client().put("/applied", "1")
+    assert finding(tool, MOVED) is not None
     lab.upgrade_etcd("etcd1", "3.6.14")
     lab.wait_healthy()
     follow(tool, MOVED)

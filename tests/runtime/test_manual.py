@@ -12,7 +12,8 @@ E2E = Path(__file__).parents[1] / "e2e"
 CHANGING_VERBS = {"stop", "start", "rename", "remove", "autostart", "no_autostart", "copy_out", "get_image"}
 CHANGING_COMMAND = re.compile(
     r"`(?:sudo )?(?:rke |etcdutl |etcdctl (?!endpoint)|systemctl (?:start|stop|restart|enable|disable|daemon-reload)"
-    r"|(?:docker|podman|crictl) (?!ps|inspect|logs|run`|compose up` there)|kubectl .*edit|mv |rm |cp |usermod )"
+    r"|(?:docker|podman|crictl) (?!ps|inspect|image inspect|logs|run`|run --[\w-]+`|compose up` there)"
+    r"|kubectl .*edit|mv |rm |cp |usermod )"
 )
 NOT_ADVICE = ("fleetrecover.lab", "fleetrecover.steps", "fleetrecover._legacy", "fleetrecover.cli")
 """The lab's own errors, the descriptions of what a plan runs, and help texts."""

@@ -142,12 +142,13 @@ URL_SWAP_INTERRUPTED = WRONG_HOST.variant(
 def misplaced_finding(survey: Survey, one: MisplacedMember) -> Finding:
     """Return the finding for a member that runs on another host than its peer URL names."""
     node, member = survey.node(one.host), one.seat
+    by = next(iter(survey.healthy), node)  # the host itself may have no etcd that runs
     return (URL_SWAP_INTERRUPTED if are_temporary_urls(member.peer_urls) else WRONG_HOST).on(
         one.host,
         member=member.name or hex_id(member.id),
         urls=", ".join(member.peer_urls),
         owners=", ".join(one.named),
-        advice=None if one.wanted else to_give_url(survey, node, member.id, member.peer_urls, node.host),
+        advice=None if one.wanted else to_give_url(survey, by, member.id, member.peer_urls, node.host),
     )
 
 

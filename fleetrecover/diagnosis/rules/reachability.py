@@ -381,8 +381,8 @@ def refuse_living_dead(survey: Survey, wish: RecoverOptions) -> None:
     stands_for = dict(resolved(survey, wish).spelt)
     typed = [word for node in alive for word in sorted(wish.dead) if stands_for.get(word, word) == node.name]
     words = " ".join(f"--dead {word}" for word in typed)
-    raise Refused(
-        _("{details}; --dead is for hosts that are powered off; nothing was changed", details=told),
+    raise Refused.unchanged(
+        _("{details}; --dead is for hosts that are powered off", details=told),
         hint=_(
             "leave {text} out: {alive}",
             text=words,

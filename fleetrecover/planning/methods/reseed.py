@@ -90,8 +90,8 @@ BUILTIN_NETWORKS = frozenset({"", "host", "none", "bridge", "default"})
 
 def reseed_error(refusals: Sequence[Refusal]) -> Refused:
     """Return the error for a cluster that cannot be reseeded."""
-    return Refused(
-        _("cannot reseed: {reasons}; nothing was changed", reasons=join_reasons(refusals)),
+    return Refused.unchanged(
+        _("cannot reseed: {reasons}", reasons=join_reasons(refusals)),
         hint=_("fix that, or reset the survivor and have the others rejoin: --method reset"),
     )
 
@@ -101,11 +101,8 @@ def refusals(ctx: PlanContext) -> list[Refused]:
     found = []
     if ctx.options.work_dir is not None:
         found.append(
-            Refused(
-                _(
-                    "--work-dir only applies to a reset, because a reseed stages new data next to the old on every "
-                    "node; nothing was changed"
-                ),
+            Refused.unchanged(
+                _("--work-dir only applies to a reset, because a reseed stages new data next to the old on every node"),
                 hint=_("drop either --work-dir or --method reseed"),
             )
         )

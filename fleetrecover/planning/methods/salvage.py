@@ -22,24 +22,24 @@ def salvage_method(ctx: PlanContext, reseed: ReseedSpec | Sequence[Refusal]) -> 
     pinned = run is not None and run.pinned
     undo = _("`fleetrecover undo`, then `fleetrecover recover`")
     if survivor.pair is None:
-        raise Refused(
-            _("{message}; nothing was changed", message=damaged),
+        raise Refused.unchanged(
+            damaged,
             hint=_("repeat the run's --base or --accept-damage; otherwise {undo}", undo=undo),
         )
     if run is not None and pinned and run.method != RESEED:
-        raise Refused(
-            _("{damaged}, and run {run} would reset it as it is; nothing was changed", damaged=damaged, run=run.run),
+        raise Refused.unchanged(
+            _("{damaged}, and run {run} would reset it as it is", damaged=damaged, run=run.run),
             hint=undo,
         )
     if ctx.options.method not in (AUTO, RESEED) or ctx.options.work_dir is not None:
-        raise Refused(
-            _("{damaged}, and only a reseed can rebuild it; nothing was changed", damaged=damaged),
+        raise Refused.unchanged(
+            _("{damaged}, and only a reseed can rebuild it", damaged=damaged),
             hint=_("run `fleetrecover recover` without --method and --work-dir"),
         )
     if not isinstance(reseed, ReseedSpec):
-        raise Refused(
+        raise Refused.unchanged(
             _(
-                "{damaged}, and the reseed that would rebuild it is not possible: {reasons}; nothing was changed",
+                "{damaged}, and the reseed that would rebuild it is not possible: {reasons}",
                 damaged=damaged,
                 reasons=join_reasons(reseed),
             ),

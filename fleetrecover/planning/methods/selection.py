@@ -88,10 +88,9 @@ def method_of(
     # Each method can resume only from its own intermediate states.
     if run is not None and run.pinned:
         if wish.method not in (AUTO, run.method):
-            raise Refused(
+            raise Refused.unchanged(
                 _(
-                    "cannot switch to {requested}: run {run} uses {run_method} and has already moved data; nothing "
-                    "was changed",
+                    "cannot switch to {requested}: run {run} uses {run_method} and has already moved data",
                     requested=wish.method,
                     run=run.run,
                     run_method=run.method,
@@ -130,18 +129,17 @@ def method_of(
 def _for_distribution(within: str, options: RecoverOptions, reseeding: ReseedSpec | Sequence[Refusal]) -> Method:
     """Choose for k3s and RKE2. Their servers cannot be added from outside, so only a reseed works."""
     if options.method != AUTO or options.work_dir is not None:
-        raise Refused(
+        raise Refused.unchanged(
             _(
-                "a reset cannot add members to {within}, whose servers manage their own membership; nothing was "
-                "changed",
+                "a reset cannot add members to {within}, whose servers manage their own membership",
                 within=within,
             ),
             hint=_("drop --method and --work-dir to reseed each server under its own member id"),
         )
     if not isinstance(reseeding, ReseedSpec):
-        raise Refused(
+        raise Refused.unchanged(
             _(
-                "cannot reseed {within}'s servers, and no other method supports them: {reasons}; nothing was changed",
+                "cannot reseed {within}'s servers, and no other method supports them: {reasons}",
                 within=within,
                 reasons=join_reasons(reseeding),
             ),
