@@ -166,10 +166,8 @@ def to_restore(survey: Survey, node: NodeFacts, *options: str, where: str = "") 
     """
     first = "" if where else undo_first_advice(node)
     path = f"{where or (node.data.real if node.data is not None else DEFAULT_DATA)}/member/snap/db"
-    own = own_container(survey, node)
-    other = runtime_of(survey.fleet, node.host).restored_by_hand(own.spec if own is not None else None, path)
     restore = Rerun(("snapshot", "restore", *options, f"{node.name}:{path}"))
-    return first + (other or suggest("`{restore}`", restore=restore))
+    return first + suggest("`{restore}`", restore=restore)
 
 
 def undo_first_advice(node: NodeFacts) -> str:

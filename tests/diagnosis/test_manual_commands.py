@@ -49,11 +49,11 @@ def test_nothing_is_expanded_on_the_bastion(command: str) -> None:
     assert shlex.split(on_host(Fleet("prod", ()), HOST, command)) == ["ssh", "10.0.0.1", command]
 
 
-@pytest.mark.parametrize(("runtime", "tool"), [("docker", "fleetrecover"), ("static-pod", "etcdutl")])
-def test_a_database_is_restored_by_the_tool_that_can(runtime: str, tool: str) -> None:
+@pytest.mark.parametrize("runtime", ["docker", "static-pod", "systemd"])
+def test_a_database_is_restored_by_fleetrecover_on_every_runtime(runtime: str) -> None:
     there = replace(node(1), host=replace(HOST, runtime=runtime))
     told = to_restore(survey(there), there)
-    assert f"{tool} snapshot restore" in told and "/var/lib/etcd/member/snap/db" in told
+    assert "fleetrecover snapshot restore" in told and "/var/lib/etcd/member/snap/db" in told
 
 
 def test_of_two_runs_that_have_set_data_aside_the_younger_is_undone_first() -> None:

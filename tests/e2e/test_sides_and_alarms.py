@@ -5,9 +5,10 @@ from __future__ import annotations
 import pytest
 
 from fleetrecover.lab import Lab
-from tests.e2e.advice import finding, run_first
+from tests.e2e.advice import finding, quoted, run_first
 from tests.e2e.conftest import Fleet
 from tests.e2e.outages import assert_whole
+from tests.e2e.test_distributions import data
 from tests.e2e.test_printed_commands import run_etcd
 from tests.e2e.tool import original_containers
 
@@ -130,3 +131,15 @@ def test_diagnose_names_why_etcd_exits_on_intact_data(fleet: Fleet) -> None:
         seen = tool.run("diagnose", "--json").document
         assert code in {each["code"] for each in seen["findings"]}, seen
         assert cause in seen["why"] and "{" not in seen["why"] and "simply" not in seen["why"]
+
+
+@pytest.mark.slow
+def test_a_k3s_database_without_its_wal_comes_back_by_the_printed_restore(fleet: Fleet) -> None:
+    lab, tool = fleet(1, "3.5.30", runtime="k3s")
+    keys = lab.client().fill("/k/", 20)
+    lab.shell("etcd1", f"systemctl stop k3s; rm -r {data('k3s')}/wal")
+    refused = tool.run("recover", "--yes", lab.name, "--json")
+    restore = next(line for line in quoted(refused.document["hint"]) if "snapshot restore" in line)
+    done = run_first(tool, f"`{restore}`", "--yes", lab.name)
+    assert done.code == 0, done.err
+    assert_whole(lab, tool, keys)

@@ -143,11 +143,7 @@ def _for_distribution(within: str, options: RecoverOptions, reseeding: ReseedSpe
                 within=within,
                 reasons=join_reasons(reseeding),
             ),
-            hint=_(
-                "fix that, then run the same command again; or use {within}'s own reset, which preserves less: "
-                "`{within} server --cluster-reset`",
-                within=within,
-            ),
+            hint=_("fix that, then run the same command again; or restore a snapshot: `fleetrecover snapshot list`"),
         )
     return Method(
         RESEED, _("{within}'s servers manage their own membership, so each gets a copy of the data", within=within)

@@ -1,0 +1,53 @@
+"""`--survivor` decides a conflict between histories, and `recover` fences the other side."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.facts import NodeFacts
+from fleetrecover.survivor.choice import ProofKind
+from tests.fakes.logs import log
+from tests.fakes.surveys import container, database, members, node, status, survey
+
+DOWN = (container("exited"),)
+
+
+def stopped(number: int = 1) -> NodeFacts:
+    return node(number, log(number, [(2, 85)], cluster=8), db=database(61, applied=85), containers=DOWN)
+
+
+def serving(number: int, *listed: int, revision: int = 10) -> NodeFacts:
+    said = replace(status(number, healthy=True, leader=2), revision=revision)
+    own = log(number, [(2, 20)], writes=revision - 1)
+    return node(number, own, status=said, members=members(*listed), db=database(revision))
+
+
+def test_a_side_that_serves_is_given_up_only_by_naming_a_survivor_on_the_other() -> None:
+    seen = survey(stopped(), serving(2, 1, 2, 3), serving(3, 1, 2, 3))
+    assert diagnose(seen, RecoverOptions()).remedy is Remedy.BLOCKED
+    found = diagnose(seen, RecoverOptions(survivor="etcd1"))
+    assert (found.remedy, found.given_up) == (Remedy.RESET, ("etcd2", "etcd3"))
+    assert found.choice is not None
+    assert (found.choice.proof, found.choice.loses) == (ProofKind.BEST, "the data of etcd2, etcd3")
+
+
+def test_a_cluster_with_members_outside_the_inventory_is_never_fenced() -> None:
+    found = diagnose(survey(stopped(), serving(2, 2, 7, 8)), RecoverOptions(survivor="etcd1"))
+    assert (found.remedy, found.given_up) == (Remedy.BLOCKED, ())
+
+
+def test_data_is_never_given_up_for_an_empty_survivor() -> None:
+    mine = node(1, log(1, [(2, 85)]), db=database(61, applied=85), containers=DOWN)
+    seen = survey(mine, serving(2, 1, 2, 3, revision=1), serving(3, 1, 2, 3, revision=1))
+    found = diagnose(seen, RecoverOptions(survivor="etcd2"))
+    assert (found.remedy, found.given_up) == (Remedy.BLOCKED, ())
+
+
+def test_a_fuller_disk_behind_the_conflict_that_was_shown_still_blocks() -> None:
+    fuller = node(4, None, db=database(500, applied=600), containers=DOWN)
+    seen = survey(stopped(), serving(2, 2, 3), serving(3, 2, 3), fuller)
+    found = diagnose(seen, RecoverOptions(survivor="etcd2"))
+    assert found.cause is not None and found.cause.code == "forgotten"
+    assert "etcd4" not in found.given_up and "--survivor etcd2" not in found.cause.advice
