@@ -641,9 +641,9 @@ class NodeFacts:
     starters_problem: Problem | None = None  # why the supervisors of etcd could not be listed
     moved: bool = False  # the log grew during the survey: etcd is running and writing
     raw_inspect: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)
-    last_error: str = ""  # the fatal error with which its etcd has exited, if that is not running now
-    lost_addresses: tuple[str, ...] = ()  # addresses that etcd is to listen on, and that the host does not have
-    other_data: tuple[KeptData, ...] = ()  # databases of its members that are ahead of its etcd; `part` is the file
+    last_error: str = field(default="", kw_only=True)  # the fatal error with which its etcd has exited
+    lost_addresses: tuple[str, ...] = field(default=(), kw_only=True)  # etcd listens on them; the host lacks them
+    other_data: tuple[KeptData, ...] = field(default=(), kw_only=True)  # databases ahead of its etcd, by file
     api_server: bool = False  # a kube-apiserver runs on the host, or has a manifest there
     etcd_user: str = ""  # whom etcd takes this node's etcdctl for; read only if authentication needs it
     check: DataCheck | None = None

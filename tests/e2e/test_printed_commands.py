@@ -13,7 +13,6 @@ from benchmarks.shapes import MAKES, manage, unmanage
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.units import drop_in
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.rules.versions import MOVED
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab import Lab, breaks, rke, systemd
 from fleetrecover.remote import open_transport
@@ -152,17 +151,27 @@ def test_moving_a_damaged_database_away_lets_etcd_rebuild_it(fleet: Fleet) -> No
     assert_whole(lab, tool, keys)
 
 
-@types(manual.update_peer_urls, manual.cancel_downgrade)
-def test_etcdctl_commands_repair_a_stale_peer_url_and_cancel_a_downgrade(fleet: Fleet) -> None:
-    lab, tool = fleet(1, "3.5.16")
-    member = lab.etcdctl("etcd1", "member", "list").stdout.partition(",")[0]
-    urls = ",".join(f"https://{lab.state.hosts[0].address}:{port}" for port in (2380, 2381))
-    assert lab.etcdctl("etcd1", "member", "update", member, f"--peer-urls={urls}").returncode == 0
-    lab.client().put("/applied", "1")
-    assert finding(tool, MOVED) is not None
-    lab.upgrade_etcd("etcd1", "3.6.14")
-    lab.wait_healthy()
-    follow(tool, MOVED)
+@types(manual.update_peer_urls)
+def test_a_peer_url_that_names_another_host_is_corrected_through_a_healthy_member(fleet: Fleet) -> None:
+    lab, tool = fleet(3)
+    first, _, third = (host.address for host in lab.state.hosts)
+
+    def row() -> str:
+        return next(
+            line for line in lab.etcdctl("etcd1", "member", "list").stdout.splitlines() if f"{third}:2379" in line
+        )
+
+    update = ("member", "update", row().partition(",")[0], f"--peer-urls=https://{first}:2381")
+    assert lab.etcdctl("etcd1", *update).returncode == 0
+    lab.remove_etcd("etcd3")
+    lab.wait_healthy(["etcd1", "etcd2"])
+    follow(tool, "wrong-host")
+    assert f"https://{third}:2381" in row()
+
+
+@types(manual.cancel_downgrade)
+def test_a_downgrade_is_cancelled_by_the_printed_command(fleet: Fleet) -> None:
+    lab, tool = fleet(1, "3.6.14")
     lab.shell(
         "etcd1", "for n in $(seq 60); do docker exec etcd etcdctl downgrade enable 3.5 && exit; sleep 1; done; exit 1"
     )
