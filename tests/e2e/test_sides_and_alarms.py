@@ -49,7 +49,7 @@ def test_a_recovery_under_nospace_ends_writable_with_the_history_freed(fleet: Fl
 
 
 @pytest.mark.slow
-def test_survivor_fences_a_second_cluster_that_serves_and_undo_brings_it_back(fleet: Fleet) -> None:
+def test_survivor_fences_a_second_cluster_that_serves_and_backs_up_its_data(fleet: Fleet) -> None:
     """RKE starts two reinstalled hosts empty beside a member that was restored, and Kubernetes writes to both sides."""
     lab, tool = fleet(3)
     keys = lab.client().fill("/k/", 20)
