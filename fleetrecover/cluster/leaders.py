@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from fleetrecover.cluster.replica import Replica
 from fleetrecover.facts import NodeFacts, Survey
 
 DEFAULT_ELECTION = 5.0
@@ -18,7 +19,15 @@ def followers(survey: Survey) -> tuple[NodeFacts, ...]:
     """
     if survey.healthy:
         return ()
-    return tuple(node for node in survey.nodes if node.status is not None and node.status.leader_id != 0)
+    led = (node for node in survey.nodes if node.status is not None and node.status.leader_id != 0)
+    return tuple(node for node in led if not leads_without_wal(node))
+
+
+def leads_without_wal(node: NodeFacts) -> bool:
+    """Return whether etcd has elected itself on a new WAL beside its old database. It then applies no write, so it is down."""
+    replica, status = Replica.of(node), node.status
+    anew = node.log is not None and node.log.from_the_beginning and replica.lost_wal_entries and replica.skips_writes
+    return anew and status is not None and status.leader_id == status.member_id
 
 
 def leading(survey: Survey) -> frozenset[int]:

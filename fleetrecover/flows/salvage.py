@@ -22,6 +22,7 @@ from pathlib import Path
 from fleetrecover import bounds
 from fleetrecover.apply.driver import Driver, scrubbed
 from fleetrecover.cluster.instances import own_container
+from fleetrecover.cluster.leaders import leads_without_wal
 from fleetrecover.cluster.losses import Effect
 from fleetrecover.cluster.options import AUTO, RecoverOptions
 from fleetrecover.cluster.replica import DbFault, Replica
@@ -85,6 +86,9 @@ def with_files_checked(survey: Survey, transport: Transport, wish: RecoverOption
     run = find_open_run(survey)
     if run is not None and any(adopted(node, run.run) for node in survey.nodes):
         return survey  # the data in place was checked and proven before it was put there
+    deleted = DataCheck(_("wal/ was deleted, and etcd applies no writes on the new one that it started"))
+    nodes = (replace(node, check=deleted) if leads_without_wal(node) else node for node in survey.nodes)
+    survey = replace(survey, nodes=tuple(nodes))
     silent = {node.name for node in survey.nodes if _is_silent(node)}
     due = {name for name in silent if name not in memory.responded or _visible_damage(survey.node(name))}
     with _reading_files(transport) as files_of:

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from fleetrecover.cluster.declared_dead import resolved
 from fleetrecover.cluster.instances import own_container
+from fleetrecover.cluster.leaders import leads_without_wal
 from fleetrecover.cluster.members import ClusterMember, members_of, members_of_list, quorum, voting
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.replica import Replica, without_database
@@ -160,7 +161,7 @@ def may_be_electing(survey: Survey) -> bool:
     A member that has provably lost data is not waited for. One whose database is ahead of its log is, because the
     election may have ended between the two reads.
     """
-    if survey.healthy:
+    if survey.healthy or any(map(leads_without_wal, survey.nodes)):
         return False
     nodes = tuple(replace(node, db=None) if Replica.of(node).lost_wal_entries else node for node in survey.nodes)
     candidates = candidates_of(replace(survey, nodes=nodes), RecoverOptions())

@@ -6,6 +6,7 @@ from benchmarks.faulty import Point
 from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.lab.breaks import BREAKAGES
 from fleetrecover.lab.damage import tear_database, tear_wal
+from fleetrecover.lab.system import wait_until
 from tests.e2e.faults import killed
 from tests.e2e.outages import assert_whole
 from tests.e2e.tool import tree_hash
@@ -138,6 +139,22 @@ def test_hosts_join_a_member_whose_peer_url_is_localhost(fleet):
     lab.wait_healthy(["etcd1"])
     assert "localhost" in lab.etcdctl("etcd1", "member", "list").stdout
     assert tool.recover(lab.name).document["outcome"] == "recovered"
+    assert_whole(lab, tool, acknowledged)
+
+
+@pytest.mark.slow
+def test_a_wal_that_is_deleted_under_etcd_is_named_and_its_database_restored(fleet):
+    lab, tool = fleet(1, "3.5.16")
+    acknowledged = lab.client().fill("/kept/", 20_000)
+    lab.shell("etcd1", f"docker restart etcd && sleep 1 && rm -r {MEMBER}/wal")  # etcd notices after 30 s
+    found = tool.run("diagnose", "--json")
+    assert found.code and {"wal-deleted", "data-damaged"} & {each["code"] for each in found.document["findings"]}
+    lab.shell("etcd1", "docker restart etcd")
+    wait_until(lambda: "wal/ was deleted" in " ".join(tool.run("diagnose").out.split()), "the diagnosis", timeout=120)
+    said = tool.run("diagnose")
+    assert said.code == 11, said.out
+    restored = tool.run("snapshot", "restore", f"etcd1:{MEMBER}/snap/db", "--yes", lab.name)
+    assert restored.code == 0, said.out + restored.err
     assert_whole(lab, tool, acknowledged)
 
 

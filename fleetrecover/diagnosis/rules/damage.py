@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from fleetrecover.cluster.members import live_seats, quorum, voting
+from fleetrecover.cluster.replica import Replica
 from fleetrecover.diagnosis.advice import recover_keeping_content
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.suggestions import Rerun, recover_from, suggest
@@ -24,6 +25,12 @@ DATA_UNCHECKED = FindingType(
     N_("{node}'s files could not be checked for damage: {failure}"),
     N_("the check needs room for a copy of the database in TMPDIR on this machine"),
     degrades=False,
+)
+WAL_DELETED = FindingType(
+    "wal-deleted",
+    Severity.ERROR,
+    N_("{node}'s wal/ was deleted while etcd runs. etcd exits within a minute, and cannot start on the database alone"),
+    N_("run `fleetrecover snapshot save` now, and `fleetrecover diagnose` again once etcd has exited"),
 )
 ALARM_EXPLAINED = FindingType(
     "alarm-explained",
@@ -64,7 +71,7 @@ def _advice(survey: Survey, node: NodeFacts) -> str:
             loss=node.check.last_resort,
             base=WITH_BASE,
         )
-    if node.log is not None:
+    if node.log is not None and not Replica.of(node).lost_wal_entries:
         return suggest(
             "its WAL is intact, and a snapshot that it reaches back to saves every write: `{base}`", base=WITH_BASE
         )
@@ -149,6 +156,10 @@ def damaged_members(survey: Survey) -> Iterator[Finding]:
         declared = ALARM_DECIDED if survey.content_hashes else ALARM_EXPLAINED
         yield declared.on(None, hosts=", ".join(sorted(survey.same_content)), recover=recover_keeping_content(survey))
     for node in survey.nodes:
+        missing = node.log_problem is not None and node.log_problem.kind == "missing"
+        # A separate WAL directory may only be out of sight.
+        if missing and node.status is not None and node.db is not None and node.data is not None and not node.data.wal:
+            yield WAL_DELETED.on(node.name)
         if node.check is None:
             continue
         if node.damage:
