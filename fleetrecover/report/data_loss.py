@@ -60,7 +60,7 @@ def _damage(choice: Choice) -> list[str]:
 
 def _reasons(survey: Survey, diagnosis: Diagnosis, choice: Choice) -> list[str]:
     if not choice.missing:
-        return [_("Reason: {doubt}.", doubt=doubt) for doubt in choice.doubts if not doubt.endswith(choice.damage)]
+        return [_("Reason: {doubt}.", doubt=doubt) for doubt in choice.doubts if not choice.damage]
     present = {seat.label for seat in diagnosis.seats if seat.host and survey.node(seat.host).has_member}
     if present.issuperset(choice.missing):
         return []

@@ -80,6 +80,7 @@ def test_a_database_that_passes_is_not_trusted_beside_damaged_ones(fleet, second
     if not second_base:
         assert tool.run("snapshot", "save", "once").code == 0
         assert tool.run("snapshot", "restore", "once", "--replace-living", "--yes", lab.name).code == 0
+        assert tool.run("clean", "--finished", "--accept-loss", "unknown", "--yes", lab.name).code == 0
         for host in lab.hosts:
             lab.shell(host.name, "rm -f /opt/rke/etcd-snapshots/*")
     acknowledged |= lab.client().fill("/late/", 100)
