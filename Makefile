@@ -8,7 +8,7 @@ JOBS ?= 5
 # hundreds of processes are started by the tests: none compiles the sources anew, whatever the machine's default is
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: help drill test test-all check lint types unit lab-tools browser e2e nightly fault-matrix soak mutants wheel pyz deb docs clean
+.PHONY: help drill test test-all check lint types unit lab-tools browser shellcheck e2e nightly fault-matrix soak mutants wheel pyz deb docs clean
 
 help:  ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 18
@@ -27,7 +27,10 @@ browser:  ## install what shows a report as a person sees it; where apt has none
 	  || DEBIAN_FRONTEND=noninteractive apt-get install -qq --yes --no-install-recommends chromium chromium-driver >/dev/null \
 	  || echo "no chromium here: the tests of a report in a real browser are skipped" >&2
 
-test: lab-tools browser  ## check, the longer unit tests and the main scenarios on real hosts: about 20 minutes
+shellcheck:  ## install the linter of the scripts that run on nodes
+	@command -v shellcheck >/dev/null || DEBIAN_FRONTEND=noninteractive apt-get install -qq --yes shellcheck >/dev/null
+
+test: lab-tools browser shellcheck  ## check, the longer unit tests and the main scenarios on real hosts: about 20 minutes
 	@$(MAKE) --no-print-directory lint types
 	@$(BIN)/pytest -m "not slow" -n $(JOBS) --dist worksteal --no-loadscope-reorder --durations=15
 

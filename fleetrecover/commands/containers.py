@@ -198,10 +198,12 @@ UNSEEN = f"""unseen() {{
   id=$2
   [ "${{#id}}" = 64 ] || id=$("$1" inspect --type container -f '{{{{.Id}}}}' "$2" 2>/dev/null) || return 1
   [ "${{#id}}" = 64 ] && [ -n "$(theirs)" ] || return 1
+  # shellcheck disable=SC2046  # several numbers
   kill $(theirs) 2>/dev/null || :
   n=0
   while [ -n "$(theirs)" ]; do
     n=$((n + 1))
+    # shellcheck disable=SC2046
     [ "$n" != {limits.STOP_GRACE} ] || kill -9 $(theirs) 2>/dev/null || :
     [ "$n" -lt {limits.STOP_GRACE + 5} ] || return 1
     sleep 1

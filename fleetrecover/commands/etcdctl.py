@@ -17,7 +17,7 @@ from typing import Protocol
 
 from fleetrecover import limits
 from fleetrecover.commands.base import Action, Probe
-from fleetrecover.commands.shell import join, printf, quote
+from fleetrecover.commands.shell import function, join, node_script, printf, quote
 from fleetrecover.etcd import etcdctl as answers
 from fleetrecover.etcd.membership import Member, hex_id
 from fleetrecover.language import _
@@ -82,30 +82,6 @@ NEXT_PAGE = r"""  next=$(printf '%s\n' "$last" | base64 -d | od -An -v -to1 | tr
   [ "${next%.}" != "$from" ] || limit=$((limit * 2))
   from=${next%.}"""
 """Script lines that set `from` and `limit` for the page that follows the base64-encoded key `last`."""
-
-# Each page is piped through awk, one key to a line, so values reach neither the shell nor the output. The header is left out:
-# it differs between members. An argument cannot hold a NUL, so a page starts at the last key of the one before, cut at its
-# first NUL; where that is no progress the page grows. Members with equal keys therefore read equal pages.
-_HASH_KEYS = rf"""from= sum=
-while :; do
-  summary=$({{ get --rev="$rev" --limit="$limit" -- "$from" && echo '{{complete'; }} | tr '{{' '\n' | awk '
-    /^"key":/ {{
-      print | "sha256sum"; last = substr($0, 8, index(substr($0, 8), "\"") - 1); more = index($0, "],\"more\":true"); next
-    }}
-    match($0, /"revision":[0-9]+/) {{ revision = substr($0, RSTART + 11, RLENGTH - 11) }}
-    /^complete$/ {{ complete = 1 }}
-    END {{ print "" | "sha256sum"; if (close("sha256sum") || !complete) exit 1; print revision, more + 0, last }}') || exit 1
-  set -- $summary
-  [ "${{#1}}" = 64 ] && [ "$#" -ge 4 ] || {{ echo "a page of keys could not be hashed" >&2; exit 1; }}
-  [ "$rev" != 0 ] || rev=$3
-  sum=$(printf '%s\n' "$sum$1" | sha256sum) || exit 1
-  [ "$4" != 0 ] || break
-  last=$5
-{NEXT_PAGE}
-done
-sum=$((0x$(printf '%.8s' "$sum")))
-printf '[{{"HashKV":{{"header":{{"revision":%s}},"hash":%s,"compact_revision":{answers.OF_KEYS}}}}}]\n' "$3" "$sum"
-"""
 
 
 def insisting(command: Command, *, passing: Sequence[str] = (), unless: str = "") -> Command:
@@ -323,7 +299,8 @@ class Etcdctl:
         It covers names, values, revisions and leases, but not the history, so it cannot be compared with etcd's own hash.
         """
         get = self.line(["get", "--from-key", "--consistency=s"], timeout=limits.HASH)
-        script = f'get() {{ {get} "$@"; }}\nrev={revision} limit={page}\n{_HASH_KEYS}'
+        script = function("get", f'{get} "$@"') + function("next_page", NEXT_PAGE)
+        script += node_script("hash-keys.sh", rev=revision, limit=page, FR_OF_KEYS=answers.OF_KEYS)
         shown = f"{get} --rev={revision} --limit={page} KEY | sha256sum  # for each page\n"
         command = Command("hashkv", script, timeout=limits.HASH_KEYS, shown=shown)
         return Probe(command, lambda r: answers.parse_endpoint_hashkv(r.text)[0])

@@ -24,7 +24,7 @@ from fleetrecover import limits
 from fleetrecover._compat import keep_old_names
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.environment import HELPER_LABEL, LOGIN, NO_ENGINE, THROUGH
-from fleetrecover.commands.shell import quote
+from fleetrecover.commands.shell import node_script, quote
 from fleetrecover.errors import FormatError
 from fleetrecover.language import N_, _
 from fleetrecover.language.message import Message
@@ -113,28 +113,11 @@ def without_root(why: str) -> LoginShell:
 
 def is_root() -> Probe[bool]:
     """Check for real root access by reading the mount namespace of the host's PID 1."""
-    script = "[ $(id -u) = 0 ] && readlink /proc/1/ns/mnt >/dev/null && echo root=1\n"
+    script = '[ "$(id -u)" = 0 ] && readlink /proc/1/ns/mnt >/dev/null && echo root=1\n'
     command = Command("is-root", script, timeout=limits.PEEK, ok_codes=(0, 1))
     return Probe(command, lambda result: result.text == "root=1\n")
 
 
-_OFFER = """\
-if [ "$(id -u)" = 0 ]; then echo root=1; exit 0; fi
-if ! said=$(@CLI@ version --format '{{.Server.Version}}' 2>&1); then
-  case $said in *[Pp]ermission*denied*) echo problem=denied ;; *) echo problem=engine ;; esac
-  exit 0
-fi
-@CLI@ container prune -f --filter label=@LABEL@ --filter until=1h >/dev/null 2>&1 || true
-nsenter=$(command -v nsenter) || { echo problem=nsenter; exit 0; }
-used=$(@CLI@ ps -q --no-trunc | while read -r c; do @CLI@ inspect --type container -f '{{.Image}}' "$c" 2>/dev/null; done)
-for image in $used $(@CLI@ images -q --no-trunc); do
-  if @CLI@ inspect --type image -f '{{.Id}}' "$image" >/dev/null 2>&1; then
-    printf 'nsenter=%s\\nimage=%s\\n' "$nsenter" "$image"
-    exit 0
-  fi
-done
-echo problem=image
-"""
 _PROBLEMS = {
     "engine": N_("access to `{cli}` would be enough, but it is not responding there"),
     "denied": N_("access to `{cli}` would be enough (join the docker group and log in again)"),
@@ -148,7 +131,7 @@ def engine_offer(cli: str) -> Probe[RootAccess]:
 
     Also removes helper containers older than an hour that never started because their client was killed.
     """
-    script = _OFFER.replace("@CLI@", quote(cli)).replace("@LABEL@", HELPER_LABEL)
+    script = node_script("engine-offer.sh", cli=cli, FR_LABEL=HELPER_LABEL)
 
     def parse(result: Result) -> RootAccess:
         values = dict(line.split("=", 1) for line in result.text.splitlines() if "=" in line)

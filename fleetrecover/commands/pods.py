@@ -24,7 +24,7 @@ from fleetrecover.commands import wal_dir
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.shell import join, printf, quote, synced
+from fleetrecover.commands.shell import function, join, node_script, printf, quote, synced
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
@@ -73,92 +73,18 @@ m=${{m:-{MANIFESTS}}}
 m=${{m%/}}
 a=$m.fleetrecover
 """
-_ENGINE = rf"""
-{_MEMBER}
-if {_IS_CRIO}; then
-  engine() {{ echo {CRIO}; }}
-  k() {{ {_CRICTL} "$@"; }}
-  answers() {{ k version >/dev/null; }}
-  theirs() {{ k ps --all --quiet {_OF_CRIO} | member k inspect; }}
-  pods() {{
-    k ps --quiet {_OF_CRIO} | member k inspect | while read -r id; do
-      pid=$(k {_PID} "$id") || pid=
-      if [ -n "$pid" ] && [ -d "/proc/$pid" ]; then echo "$id $pid"; fi
-    done
-  }}
-  has() {{ [ -n "$(k images --quiet "$1")" ]; }}
-  ours() {{ if command -v podman >/dev/null; then podman ps --format '{{{{.Names}}}} {{{{.Pid}}}}' | sed '/ 0$/d'; fi; }}
-  start_ours() {{ podman start "$1" >/dev/null; }}
-  delete() {{ podman rm --force "$1"; }}
-else
-  engine() {{ echo containerd; }}
-  c() {{ ctr --namespace k8s.io "$@"; }}
-  answers() {{ c tasks ls >/dev/null; }}
-  theirs() {{ c containers ls -q {quote(_THEIRS)} | member c containers info; }}
-  has() {{ [ -n "$(c images ls -q "name==$1")" ]; }}
-  ours() {{ c tasks ls | while read -r id pid state _; do if [ "$state" = RUNNING ]; then echo "$id $pid"; fi; done; }}
-  pods() {{
-    of_kubelet=$(theirs)
-    ours | while read -r id pid; do if echo "$of_kubelet" | grep -qxF "$id"; then echo "$id $pid"; fi; done
-  }}
-  start_ours() {{
-    c tasks delete "$1" >/dev/null 2>&1 || true
-    c tasks start --detach --log-uri "file://$a/$1.log" "$1" >/dev/null
-  }}
-  delete() {{ c tasks delete "$1"; c containers delete "$1"; }}
-fi
-"""
+_ENGINE = (
+    f"{_MEMBER}\n"
+    + function("is_crio", _IS_CRIO)
+    + function("k", f'{_CRICTL} "$@"')
+    + function("pid_of", f'k {_PID} "$1"')
+    + function("of_crio", f'k ps "$@" --quiet {_OF_CRIO} | member k inspect')
+    + node_script("pod-engine.sh", FR_CRIO=CRIO, FR_THEIRS=_THEIRS)
+)
 _LOOK = rf"""{_DIRECTORIES}{_ENGINE}kubelet() {{ systemctl is-active --quiet kubelet 2>/dev/null; }}
 of() {{ {{ stat -c %i "$1"; cat "$1"; }} | sha256sum | cut -c 1-32; }}
 """
-_CHANGE = rf"""{_LOOK}
-find_it() {{
-  for f in "$m"/* "$a"/*; do if [ -f "$f" ] && [ "$(of "$f")" = "$1" ]; then return 0; fi; done
-  echo "no manifest has the id $1" >&2
-  return 1
-}}
-there() {{ [ -d "/proc/$1" ]; }}
-end() {{
-  kill "$1" 2>/dev/null || true
-  n=0
-  while there "$1" && [ "$n" -lt {limits.STOP_GRACE * 10} ]; do sleep 0.1; n=$((n + 1)); done
-  if there "$1"; then kill -KILL "$1" 2>/dev/null || true; fi
-  while there "$1" && [ "$n" -lt {limits.STOP_GRACE * 10 + 50} ]; do sleep 0.1; n=$((n + 1)); done
-}}
-end_ours() {{ ours | while read -r id pid; do if [ "$id" = "$1" ]; then end "$pid"; fi; done; }}
-drop() {{
-  end_ours "$1"
-  delete "$1" >/dev/null 2>&1 || true
-}}
-let_kubelet() {{
-  if [ -e "$a/{KUBELET}" ] || ! kubelet; then systemctl start kubelet; rm -f "$a/{KUBELET}"; fi
-}}
-end_pods() {{
-  n=0
-  while kubelet && [ -n "$(pods)" ] && [ "$n" -lt {_TAKE_OVER * 5} ]; do sleep 0.2; n=$((n + 1)); done
-  if [ -z "$(pods)" ]; then return 0; fi
-  if kubelet; then : >"$a/{KUBELET}"; sync; systemctl stop kubelet; fi
-  pods | while read -r _ pid; do end "$pid"; done
-  if [ -e "$a/{KUBELET}" ]; then let_kubelet; fi
-  [ -z "$(pods)" ]
-}}
-# it runs, or the kubelet has made a container for it since: whether that one stays up is asked of etcd
-begun() {{
-  n=0
-  while [ "$n" -lt "$1" ]; do
-    if [ -n "$(pods)" ] || theirs | grep -qvxF "$was"; then return 0; fi
-    sleep 0.2
-    n=$((n + 1))
-  done
-  return 1
-}}
-start_pod() {{
-  was=$(theirs)
-  let_kubelet
-  # it looks every 20 s where it is not told; what has crashed again and again waits, up to 5 minutes, but not for a new kubelet
-  begun 80 || {{ systemctl restart kubelet; begun 100; }} || {{ echo "the kubelet does not start etcd" >&2; exit 1; }}
-}}
-"""
+_CHANGE = _LOOK + node_script("pod-changes.sh", FR_KUBELET=KUBELET, FR_GRACE=limits.STOP_GRACE, FR_TAKE_OVER=_TAKE_OVER)
 
 
 _THERE = f"{MANIFESTS}/{{}}"

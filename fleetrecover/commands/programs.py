@@ -34,7 +34,7 @@ def save(reference: str) -> Command:
     """Write a tar of etcd and its installed tools to standard output."""
     home = quote(posixpath.dirname(_parts(reference)[0]))
     listed = f"for f in {' '.join(NAMES)}; do if [ -f $f ]; then echo $f; fi; done"
-    script = f"cd {home} && tar -chf - $({listed})\n"
+    script = f"cd {home} && {listed} | tar -chf - -T -\n"
     return Command("program-save", script, timeout=limits.IMAGE, most=bounds.IMAGE, shown=f"tar -c {' '.join(NAMES)}")
 
 

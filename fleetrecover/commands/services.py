@@ -28,7 +28,7 @@ from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
 from fleetrecover.commands.distributions import ETCDCTL_BY_CURL
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.restore import Dependent
-from fleetrecover.commands.shell import quote, synced
+from fleetrecover.commands.shell import function, node_script, quote, synced
 from fleetrecover.commands.units import DOES_NOT_START, RUNS_ON, SETTINGS
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
@@ -46,152 +46,17 @@ PROPERTIES = (
     *("ExecMainStartTimestamp", "ExecMainExitTimestamp", "StateChangeTimestamp"),
 )
 
-LIBRARY = f"""
-export LC_ALL=C
-r={RECORDS} s={SETTINGS} v={VOLATILE}
-said() {{ systemctl show -p "$2" -- "$1" 2>/dev/null | sed -n "s/^$2=//p"; }}
-there() {{ [ "$(said "$1" LoadState)" = loaded ]; }}
-# which of its etcds a unit would start: an id, or nothing where it is held
-now() {{
-  for f in "$v/$1.d/{LENT}" "$s/$1.d/{LENT}"; do
-    if [ -f "$f" ]; then sed -n '1s/^# fleetrecover \\([^ ]*\\).*/\\1/p' "$f"; return; fi
-  done
-  [ -f "$s/$1.d/{HELD}" ] || echo "$1"
-}}
-# whether a unit is k3s's or RKE2's server: sets `own` to which
-inner() {{
-  case $(said "$1" ExecStart) in */k3s' server '*) own=k3s ;; */rke2' server '*) own=rke2 ;; *) return 1 ;; esac
-}}
-# the etcd of RKE2's container, which outlives its service; one in another network namespace is a workload's
-left() {{
-  inner "$1" && [ "$own" = rke2 ] || return 0
-  for q in $(pgrep -x etcd); do
-    net=$(readlink "/proc/$q/ns/net") && host=$(readlink /proc/1/ns/net) && [ "$net" != "$host" ] && continue
-    if tr '\\000' '\\n' <"/proc/$q/cmdline" 2>/dev/null | grep -qx -e '--config-file=/.*/server/db/etcd/config'; then
-      echo "$q"
-    fi
-  done
-}}
-runs() {{
-  p=$(said "${{1%%+*}}" MainPID)
-  if [ "${{p:-0}}" = 0 ]; then [ -n "$(left "$1")" ]; return; fi
-  m=$(tr '\\000' '\\n' <"/proc/$p/environ" 2>/dev/null | sed -n 's/^{MARK}=//p')
-  [ "${{m:-${{1%%+*}}}}" = "$1" ]
-}}
-status() {{
-  if runs "$1"; then echo running
-  elif [ "$(said "${{1%%+*}}" SubState)" = auto-restart ] && [ "$(now "${{1%%+*}}")" = "$1" ]; then echo restarting
-  else echo exited; fi
-}}
-policy() {{
-  if [ -f "$r/$1/policy" ]; then cat "$r/$1/policy"
-  elif [ "$(now "$1")" != "$1" ]; then echo no
-  else case $(said "$1" UnitFileState) in disabled|masked*|linked*|bad|'') echo no ;; *) echo always ;; esac; fi
-}}
-name() {{ cat "$r/$1/name" 2>/dev/null || echo "${{1%.service}}"; }}
-# the id of the one with that name
-named() {{
-  for d in "$r"/*; do
-    if [ -f "$d/name" ] && [ "$(cat "$d/name")" = "$1" ]; then echo "${{d##*/}}"; return; fi
-  done
-  if [ ! -e "$r/$1.service" ] && there "$1.service"; then echo "$1.service"; fi
-}}
-"""
+LIBRARY = node_script("service-library.sh", r=RECORDS, s=SETTINGS, v=VOLATILE, FR_HELD=HELD, FR_LENT=LENT, FR_MARK=MARK)
 """Shell functions for every script here. They avoid `systemctl show --value`, which needs systemd 230."""
 
-CHANGES = f"""
-reload() {{ systemctl daemon-reload; }}
-hold() {{
-  (
-    umask 022
-    mkdir -p "$s/$1.d"
-    cat >"$s/$1.d/{HELD}.new" <<'END'
-# fleetrecover keeps this unit from starting while a run is under way, and where it has set it aside.
-# To let it start: fleetrecover undo; or remove this file, then: systemctl daemon-reload
-[Unit]
-AssertPathExists=/set-aside-by-fleetrecover
-END
-  )
-  mv -f "$s/$1.d/{HELD}.new" "$s/$1.d/{HELD}"
-  sync -f "$s/$1.d" 2>/dev/null || sync
-}}
-take_back() {{
-  rm -f "$v/$1.d/{LENT}" "$s/$1.d/{LENT}"
-  rmdir "$v/$1.d" 2>/dev/null || true
-}}
-free() {{
-  take_back "$1"
-  rm -f "$s/$1.d/{HELD}"
-  rmdir "$s/$1.d" 2>/dev/null || true
-}}
-halt() {{
-  if there "$1"; then systemctl stop -- "$1"; fi
-  case $(said "$1" ActiveState) in inactive|failed|'') ;; *) exit {RUNS_ON} ;; esac
-  n=0
-  # nothing restarts it: its supervisor exited with the service
-  while rest=$(left "$1"); [ -n "$rest" ]; do
-    [ "$n" -le {limits.STOP_GRACE * 5 + 25} ] || exit {RUNS_ON}
-    # shellcheck disable=SC2086  # several numbers
-    case $n in 0) kill $rest ;; {limits.STOP_GRACE * 5}) kill -KILL $rest ;; esac
-    n=$((n + 1))
-    sleep 0.2
-  done
-}}
-begin() {{
-  systemctl reset-failed -- "$1" 2>/dev/null || true
-  verb=start
-  [ "$(said "$1" SubState)" != auto-restart ] || verb=restart
-  # systemd counts it as started once it has quorum, which may need the other members
-  systemctl "$verb" --no-block -- "$1"
-  n=0
-  # a unit that exits at once is restarted or has failed; the caller reads its state
-  until p=$(said "$1" MainPID); [ "${{p:-0}}" != 0 ] || case $(said "$1" SubState) in auto-restart|failed) ;; *) false ;; esac; do
-    n=$((n + 1)); [ "$n" -le 100 ] || exit {DOES_NOT_START}
-    sleep 0.1
-  done
-}}
-passage() {{
-  [ -f "$r/$1/{OPENED}" ] || return 0
-  while IFS= read -r path; do [ ! -d "$path" ] || chmod "$2" "$path"; done <"$r/$1/{OPENED}"
-}}
-# have its unit start that one
-lend() {{
-  u=${{1%%+*}}
-  case $u in "$1") free "$u"; reload; return ;; esac
-  [ ! -e "$r/$1/alone" ] || {{ passage "$1" go+x; cp "$r/$1/lent" "$v/$u"; reload; return; }}
-  if [ "$(cat "$r/$1/policy")" = no ]; then t=$v; hold "$u"; else t=$s; fi
-  take_back "$u"
-  (umask 022; mkdir -p "$t/$u.d"; cat "$r/$1/lent" >"$t/$u.d/{LENT}.new")
-  mv -f "$t/$u.d/{LENT}.new" "$t/$u.d/{LENT}"
-  [ "$t" = "$v" ] || rm -f "$s/$u.d/{HELD}"
-  reload
-  [ "$t" = "$v" ] || [ "$(said "$u" UnitFileState)" != disabled ] || systemctl enable -- "$u" 2>/dev/null
-}}
-# call the one with that id so, unless another one is called so
-call() {{
-  holder=$(named "$2")
-  [ -z "$holder" ] || [ "$holder" = "$1" ] || exit {NAME_TAKEN}
-  if [ "$1" = "$2.service" ]; then rm -rf -- "$r/$1"; return; fi
-  mkdir -p "$r/$1"
-  printf '%s\\n' "$2" >"$r/$1/name.new"
-  mv -f "$r/$1/name.new" "$r/$1/name"
-}}
-# stop one of ours, and leave nothing of it
-drop() {{
-  u=${{1%%+*}}
-  if [ -e "$r/$1/alone" ]; then
-    halt "$u"; rm -f "$v/$u"; passage "$1" go-x
-  elif [ "$(now "$u")" = "$1" ]; then
-    hold "$u"; take_back "$u"; reload; halt "$u"
-  fi
-  if [ -e "$r/$u/made" ] && [ "$(cat "$r/$u/made")" = "$1" ]; then
-    free "$u"; rm -f "$s/$u" "$s"/*.wants/"$u"; rm -rf -- "${{r:?}}/$u"
-  fi
-  rm -rf -- "${{r:?}}/$1"
-  reload
-  systemctl reset-failed -- "$u" 2>/dev/null || true
-}}
-"""
+CHANGES = node_script(
+    "service-changes.sh",
+    FR_OPENED=OPENED,
+    FR_GRACE=limits.STOP_GRACE,
+    FR_RUNS_ON=RUNS_ON,
+    FR_DOES_NOT_START=DOES_NOT_START,
+    FR_NAME_TAKEN=NAME_TAKEN,
+)
 
 
 def _action(name: str, *lines: str, timeout: float = limits.CONTAINER, undo: str = "", shown: str = "") -> Action:
@@ -201,47 +66,7 @@ def _action(name: str, *lines: str, timeout: float = limits.CONTAINER, undo: str
 
 # --- reads ---
 
-_DESCRIBE = """
-packed() { base64 | tr -d '\\n'; echo; }
-describe() {
-  systemctl show @PROPERTIES@ -- "$1" 2>/dev/null | grep -v '^$'
-  p=$(said "$1" MainPID)
-  program=$(said "$1" ExecStart | sed -n '1s/^{ path=\\([^ ;]*\\) .*/\\1/p')
-  if inner "$1"; then
-    echo "distribution=$own"
-    echo "inner=${home:-/var/lib/rancher/$own/server/db/etcd}/config"
-    for q in $(left "$1"); do
-      tr '\\000' '\\n' <"/proc/$q/cmdline" | sed -n 's|^--config-file=\\(.*\\)/db/etcd/config$|running=\\1|p'
-    done 2>/dev/null
-    find "/proc/${p:-0}/fd" -lname '*/server/db/etcd/member/snap/db' -exec readlink {} ';' 2>/dev/null |
-      sed 's|\\(.*\\)/db/etcd/member/snap/db$|running=\\1|'
-    program=$(command -v etcd || echo /usr/local/bin/etcd)
-    echo "program=$program"
-    echo "architecture=$(uname -m)"
-    command -v etcdctl >/dev/null 2>&1 || [ -x /usr/local/bin/etcdctl ] || echo etcdctl=no
-    # proc(5): no socket listens on port 2379 or 2380
-    grep -qsE ':094[BC] 0+:0000 0A' /proc/net/tcp /proc/net/tcp6 || echo listens=no
-    printf 'addresses='
-    ip -o addr show scope global | awk '{ sub("/.*", "", $4); printf "%s ", $4 } END { print "" }'
-  elif [ "${p:-0}" != 0 ]; then
-    printf 'cmdline='; packed 2>/dev/null <"/proc/$p/cmdline" || echo
-    printf 'environ='; packed 2>/dev/null <"/proc/$p/environ" || echo
-    exe=$(readlink "/proc/$p/exe" 2>/dev/null) && program=$exe && echo "exe=$exe"
-  fi
-  said "$1" EnvironmentFiles | sed 's/ (ignore_errors=[a-z]*)$//' | while read -r file; do
-    if [ -r "$file" ]; then printf 'file=%s ' "$file"; head -c 262144 "$file" | packed; fi
-  done
-  printf 'settings='
-  { said "$1" FragmentPath; said "$1" DropInPaths | tr ' ' '\\n' | grep -v -e '-fleetrecover' -e '/50-fleetrecover'; } |
-    while read -r file; do if [ -r "$file" ]; then cat "$file"; echo; fi; done | head -c 65536 | packed
-  if [ "$(head -c 4 "$program" 2>/dev/null | tail -c 3)" = ELF ]; then
-    # a shell around it becomes etcd when it runs
-    case $program in */etcd) ;; *) program=$(command -v etcd || echo "$program") ;; esac
-    echo "program=$program"
-    echo "version=$(env -i "$program" --version 2>/dev/null | sed -n 's/^etcd Version: //p')"
-  fi
-}
-""".replace("@PROPERTIES@", " ".join(f"-p {name}" for name in PROPERTIES))
+_DESCRIBE = node_script("service-describe.sh", FR_PROPERTIES=",".join(PROPERTIES))
 
 
 def version() -> Probe[str]:
@@ -270,45 +95,7 @@ def listing(name: str) -> Probe[tuple[str, ...]]:
 
     `name` is the expected service. If it is an alias, its real unit has the line `alias=NAME`.
     """
-    script = f"""{LIBRARY}{_DESCRIBE}
-home=
-systemctl show -p Version >/dev/null || exit 1
-units=$( {{ echo {quote(name)}.service
-    {INNER} | sed -e 's/^rke2$/rke2-server/' -e 's/$/.service/'
-    for p in $(pgrep -x k3s-server); do
-      find "/proc/$p/fd" -lname '*/server/db/etcd/member/snap/db' -exec echo k3s.service ';'
-    done
-    systemctl list-unit-files --no-legend --no-pager --type=service '*etcd*'
-    systemctl list-units --all --plain --no-legend --no-pager --type=service '*etcd*'
-    # whatever it is called, by the control group of what runs
-    for p in $(pgrep -x etcd); do
-      sed -n 's/^[0-9]*:[a-z=]*:.*\\/\\([^/]*\\.service\\)$/\\1/p' "/proc/$p/cgroup" 2>/dev/null || true
-    done
-  }} 2>/dev/null | awk '{{ print $1 }}' | grep '^[A-Za-z0-9:_.\\\\@-]*\\.service$' | grep -v '@\\.service$' | sort -u |
-  head -n 100)
-# an alias is the same unit under another name
-units=$(for u in $units; do id=$(said "$u" Id); echo "${{id:-$u}}"; done | sort -u)
-meant=$(said {quote(name)}.service Id)
-for u in $units; do
-  there "$u" || continue
-  [ ! -e "$r/$u/gone" ] && [ ! -e "$r/$u/made" ] || continue
-  case $u in *-fleetrecover-*) continue ;; esac
-  [ ! -f "$v/$u" ] || ! grep -q '^# fleetrecover ' "$v/$u" || continue
-  echo "instance=$u"
-  printf 'name=%s\\nstatus=%s\\npolicy=%s\\n' "$(name "$u")" "$(status "$u")" "$(policy "$u")"
-  if [ "$u" = "$meant" ] && [ "$u" != {quote(name)}.service ]; then echo alias={quote(name)}; fi
-  describe "$u"
-done
-for d in "$r"/*+*; do
-  [ -f "$d/definition" ] || continue
-  i=${{d##*/}}
-  echo "instance=$i"
-  printf 'name=%s\\nstatus=%s\\npolicy=%s\\n' "$(name "$i")" "$(status "$i")" "$(policy "$i")"
-  printf 'created=%s\\ndefinition=%s\\n' "$(cat "$d/created")" "$(base64 <"$d/definition" | tr -d '\\n')"
-  systemctl show -p ExecMainStatus -p ExecMainStartTimestamp -p ExecMainExitTimestamp -- "${{i%%+*}}" 2>/dev/null | grep -v '^$'
-done
-true
-"""
+    script = LIBRARY + _DESCRIBE + function("distributions", INNER) + node_script("service-listing.sh", wanted=name)
 
     def parse(result: Result) -> tuple[str, ...]:
         return tuple(part for part in result.text.split("instance=")[1:] if part.strip())

@@ -6,10 +6,12 @@ instead of losing the text after it.
 
 from __future__ import annotations
 
+import pkgutil
 import posixpath
 import re
 import shlex
 from collections.abc import Iterable
+from functools import cache
 
 from fleetrecover.errors import InputError
 from fleetrecover.language import _
@@ -35,6 +37,22 @@ def join(argv: Iterable[str]) -> str:
     "docker inspect 'a b'"
     """
     return " ".join(quote(word) for word in argv)
+
+
+def node_script(file: str, **variables: object) -> str:
+    """Return a file of the directory `scripts`, after a line that sets the variables which it takes."""
+    assignments = " ".join(f"{name}={quote(str(value))}" for name, value in variables.items())
+    return f"{assignments}\n{_text(file)}" if variables else _text(file)
+
+
+@cache
+def _text(file: str) -> str:
+    return (pkgutil.get_data(__package__, f"scripts/{file}") or b"").decode()
+
+
+def function(name: str, body: str) -> str:
+    """Return the definition of a shell function, to put before a script that calls it."""
+    return f"{name}() {{\n{body.rstrip()}\n}}\n"
 
 
 def octal(data: bytes) -> str:

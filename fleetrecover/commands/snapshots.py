@@ -6,7 +6,6 @@ Nodes send file names in hexadecimal, because they may contain anything. They go
 from __future__ import annotations
 
 import posixpath
-import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
@@ -16,8 +15,8 @@ from fleetrecover.commands.base import Action, Probe, snapshot_action
 from fleetrecover.commands.codes import DIFFERS, NAME_TAKEN, NO_SPACE, OCCUPIED
 from fleetrecover.commands.environment import WHO
 from fleetrecover.commands.etcdctl import Etcdctl
-from fleetrecover.commands.shell import quote
-from fleetrecover.commands.space import free_kib, kib_for, unless_free
+from fleetrecover.commands.shell import function, node_script, quote
+from fleetrecover.commands.space import FREE_KIB, kib_for, unless_free
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.snapshot import TRAILER, has_trailer
 from fleetrecover.language import _
@@ -67,42 +66,16 @@ class SnapshotDirectory:
     no_engine: str = ""  # why a non-root login cannot become root through the container runtime
 
 
-_LISTING = r"""
-p=@DIR@
-r=$(readlink -f "$p" 2>/dev/null) || r=$p
-[ -n "$r" ] || r=$p
-echo "real=$r"
-[ "$r" = "$p" ] || echo symlink=1
-near=$r
-while [ ! -d "$near" ]; do near=$(dirname "$near"); done
-echo "free=$(@FREE@)"
-@WHO@
-# what may not be looked into is not what is not there
-if [ ! -x "$near" ] || { [ "$near" = "$r" ] && [ ! -r "$r" ]; }; then echo "forbidden=$near"; fi
-[ -w "$near" ] || echo "unwritable=$near"
-[ -d "$r" ] || exit 0
-echo exists=1
-n=0
-for f in "$r"/*; do
-  [ -f "$f" ] || continue
-  n=$((n + 1)); [ "$n" -le @MAX@ ] || { echo "more=1"; break; }
-  name=$(printf '%s' "${f##*/}" | od -An -v -tx1 | tr -d ' \n')
-  head=$(head -c 128 "$f" 2>/dev/null | od -An -v -tx1 | tr -d ' \n')
-  ok=1; [ -r "$f" ] || ok=0
-  stat -L -c "file=$name %s %Y $ok $head" "$f" || true
-done
-"""
-
-
 def listing(directory: str) -> Probe[SnapshotDirectory]:
     """List the snapshot directory, following symbolic links."""
-    values = {"@DIR@": quote(directory), "@WHO@": WHO, "@MAX@": str(MAX_FILES), "@FREE@": free_kib('"$near"')}
-    script = re.sub("|".join(values), lambda mark: values[mark[0]], _LISTING)
+    script = (
+        function("login_facts", WHO) + FREE_KIB + node_script("snapshot-listing.sh", p=directory, FR_MOST=MAX_FILES)
+    )
     return Probe(Command("snapshot-listing", script, timeout=limits.LISTING), lambda r: parse_listing(r.text))
 
 
 def parse_listing(text: str) -> SnapshotDirectory:
-    """Parse the output of `_LISTING`. Raises FormatError."""
+    """Parse the output of `listing`. Raises FormatError."""
     single: dict[str, str] = {}
     files: list[SnapshotFile] = []
     for line in text.splitlines():

@@ -10,7 +10,7 @@ from __future__ import annotations
 from fleetrecover import limits
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.etcdctl import Etcdctl
-from fleetrecover.commands.shell import quote
+from fleetrecover.commands.shell import function, quote
 from fleetrecover.model import Command
 
 # the line's fields from the left: the first three numbers in a row with a percentage (or a dash) behind them
@@ -26,6 +26,10 @@ def free_kib(where: str) -> str:
     It prints nothing if `df` gives no such line. A check must then fail, not pass.
     """
     return f"df -Pk {where} | {_AVAILABLE}"
+
+
+FREE_KIB = function("free_kib", free_kib('"$1"'))
+"""The same as a shell function."""
 
 
 def kib_for(need: int) -> int:

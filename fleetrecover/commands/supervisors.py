@@ -8,6 +8,7 @@ from dataclasses import replace
 
 from fleetrecover import limits
 from fleetrecover.commands.base import Probe
+from fleetrecover.commands.shell import node_script
 from fleetrecover.commands.units import ACTIVE, DROP_IN, SETTINGS
 from fleetrecover.facts import Supervisor, SupervisorKind
 from fleetrecover.model import Command, Result
@@ -35,82 +36,18 @@ MOST_UNITS = 1000
 MOST_LINES = 400
 """The most lines that are parsed. The node cuts each at 2,000 characters."""
 
-# systemd loads each queried unit and its dependencies, which takes a second for all units of a host. So only units
-# whose files or names mention a container runtime or etcd are queried. Scripts that a unit runs are searched too,
-# because Kubespray's has the `docker run`.
-_SCRIPT = """
-export LC_ALL=C
-# where systemd does not run, list-units fails at once, and reading all unit files would only cost time
-if command -v systemctl >/dev/null 2>&1 &&
-  units=$(systemctl list-units --all --plain --no-legend --no-pager --type=service 2>/dev/null); then
-  places=$(systemctl show --no-pager --property=UnitPath 2>/dev/null | sed -n 's/^UnitPath=//p')
-  # shellcheck disable=SC2086  # directories, with spaces between
-  set -- ${places:-@PLACES@}
-  about=$(grep -RlE '@ENGINES@|etcd' "$@" 2>&1)
-  case $about in *'Permission denied'*) all=1 ;; *) all=0 ;; esac
-  names=$( {
-      printf '%s\\n' "$about" |
-        sed -n -e 's#/[^/]*\\.conf$##' -e 's/\\.d$//' -e 's#^/.*/\\([^/]*\\.service\\)$#file \\1#p'
-      printf '%s\\n' "$units"
-      ls "$@" 2>/dev/null
-    } | awk -v all="$all" '
-      $1 == "file" { about[$2]; $1 = $2 }
-      { template = $1; sub(/@[^@]*\\.service$/, "@.service", template) }
-      all == 1 || $1 in about || template in about || $1 ~ /@ENGINES@|etcd/ { print $1 }' |
-    grep '^[A-Za-z0-9:_.\\\\@-]*\\.service$' | grep -v '@\\.service$' | sort -u | head -n @MOST@)
-  # shellcheck disable=SC2086  # names of units: the characters are checked above
-  shown=$([ -z "$names" ] || systemctl show --no-pager @PROPERTIES@ -- $names 2>/dev/null |
-    awk 'BEGIN { RS = ""; ORS = "\\n\\n" } /@ENGINES@|etcd/' | cut -c 1-2000)
-  printf 'units\\n%s\\n' "$shown"
-  printf '%s\\n' "$shown" | sed -n 's/^Exec[A-Za-z]*=.*path=\\([^ ;]*\\).*/\\1/p' | sort -u | while read -r path; do
-    [ -f "$path" ] || continue
-    [ "$(head -c 2 "$path")" = '#!' ] || continue
-    head -c 65536 "$path" | awk '{ while (sub(/\\\\$/, "") && (getline more) > 0) $0 = $0 more; print }' |
-      grep -E '@ENGINES@' | head -n 20 | cut -c 1-2000 | while read -r line; do
-      printf 'script %s %s\\n' "$path" "$line"
-    done
-  done
-  if [ -w @SETTINGS@ ]; then echo 'settings'; fi
-  for file in @SETTINGS@/*.service.d/@DROP_IN@; do
-    [ -f "$file" ] || continue
-    unit=${file%/*}
-    # the first line, as we have written it: `# fleetrecover RUN: …, WORD`
-    head -n 1 "$file" | cut -c 1-300 | sed -n 's/^# fleetrecover \\([A-Za-z0-9_.-]*\\): .* \\([a-z]*\\)$/\\1 \\2/p' |
-      while read -r run was; do printf 'held %s %s %s\\n' "$(basename "$unit" .d)" "$run" "$was"; done
-  done
-fi
-# by its control group: whose an etcd is that runs now
-for p in $(pgrep -x etcd 2>/dev/null); do
-  # the UID of a workload's pod is a UUID; that of a static pod has no dashes
-  if grep -qsE 'pod[0-9a-f]{8}[-_][0-9a-f]{4}[-_]' "/proc/$p/cgroup"; then continue; fi
-  sed -n -e 's/.*kubepods.*/runs static-pod/p;t' -e 's/.*libpod.*/runs podman/p;t' \\
-    -e 's/.*[/-][0-9a-f]\\{64\\}\\(\\.scope\\)\\{0,1\\}$/runs docker/p' "/proc/$p/cgroup" 2>/dev/null
-done | sort -u
-set --
-for file in /etc/crontab /etc/rc.local /etc/cron.d/* /var/spool/cron/* /var/spool/cron/crontabs/*; do
-  [ ! -f "$file" ] || set -- "$@" "$file"
-done
-# most say nothing of it, and are looked through by one process
-[ $# = 0 ] || grep -lE '@ENGINES@|^@MARK@' "$@" 2>/dev/null | while IFS= read -r file; do
-  grep -E '(@ENGINES@)([^#]* )?(start|run|restart|up) ' "$file" | grep -v '^[[:space:]]*#' | head -n 20 | cut -c 1-2000 |
-    while read -r line; do printf 'cron %s %s\\n' "$file" "$line"; done
-  sed -n 's/^@MARK@//p' "$file" | head -n 20 | cut -c 1-2000 |
-    while read -r line; do printf 'off %s %s\\n' "$file" "$line"; done
-done
-true
-"""
-
 
 def starters() -> Probe[tuple[Supervisor, ...]]:
     """Find the units and cron entries on the node that start containers or etcd."""
-    script = (
-        _SCRIPT.replace("@PLACES@", PLACES)
-        .replace("@PROPERTIES@", " ".join(f"-p {name}" for name in PROPERTIES))
-        .replace("@ENGINES@", ENGINES)
-        .replace("@MOST@", str(MOST_UNITS))
-        .replace("@SETTINGS@", SETTINGS)
-        .replace("@DROP_IN@", DROP_IN)
-        .replace("@MARK@", MARK)
+    script = node_script(
+        "starters.sh",
+        FR_PLACES=PLACES,
+        FR_PROPERTIES=",".join(PROPERTIES),
+        FR_ENGINES=ENGINES,
+        FR_MOST=MOST_UNITS,
+        FR_SETTINGS=SETTINGS,
+        FR_DROP_IN=DROP_IN,
+        FR_MARK=MARK,
     )
     return Probe(Command("starters", script, timeout=limits.PEEK), _parse)
 

@@ -302,7 +302,7 @@ def test_it_goes_on_where_etcd_does_not_tell_its_revision(shell: list[str], tmp_
 
 def test_it_waits_until_it_is_due(shell: list[str], tmp_path: Path) -> None:
     node = Node(tmp_path, shell, keep=9)
-    text = Path(node.paths.script).read_text().replace("every=1;", "every=3600;")
+    text = Path(node.paths.script).read_text().replace(" every=1 ", " every=3600 ")
     Path(node.paths.script).write_text(text)
     assert node.run("due") == 0
     assert len(node.names) == 1

@@ -8,21 +8,29 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from itertools import takewhile
+from pathlib import Path
 from typing import Any
 
 from fleetrecover.commands import (
     actions,
+    activity,
+    bump,
     busy,
     containers,
     distributions,
+    election,
     etcdctl,
     evidence,
+    history,
     inspect,
     kubernetes,
+    login_shell,
+    peer_copy,
     pods,
     probes,
     programs,
     restore,
+    salvage,
     schedule,
     seed,
     services,
@@ -38,7 +46,10 @@ from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.restore import RestoredIdentity
 from fleetrecover.commands.schedule import SchedulePaths
+from fleetrecover.etcd.bbolt import MetaPage
+from fleetrecover.etcd.bump import Patch
 from fleetrecover.etcd.log import Append, HardState
+from fleetrecover.etcd.pair import Base, BaseKind, DataPair
 from fleetrecover.etcd.seed import Piece
 from fleetrecover.model import Command
 from fleetrecover.runtime.containers import Containers
@@ -55,6 +66,8 @@ ONE = RestoredIdentity("n1", ("https://a:2380", "https://b:2380"), (("n1", ("htt
 APPEND = Append("0.wal", 512, b"\0record", True, HardState(2, 1, 9))
 SHELL_ODD = "it's $HOME; a b"
 """A word that must be quoted wherever it stands."""
+
+FILES = sorted(Path(shell.__file__).with_name("scripts").iterdir())
 
 Made = tuple[str, Any]
 
@@ -164,6 +177,11 @@ def _etcdctl() -> Iterator[Made]:
     yield "Etcdctl.remove", CTL.remove(0xBEEF)
     yield "Etcdctl.update", CTL.update(0xBEEF, ["https://b:2380", "https://c:2380"])
     yield "Etcdctl.promote", CTL.promote(0xBEEF)
+    yield "Etcdctl.revision", CTL.revision()
+    yield "Etcdctl.keys_from", CTL.keys_from(b"/registry/", 100)
+    yield "Etcdctl.disarm", CTL.disarm()
+    yield "transaction", history.transaction(CTL, "read-keys")
+    yield "create_keys", history.create_keys(CTL)
 
 
 def _evidence() -> Iterator[Made]:
@@ -207,6 +225,39 @@ def _probes() -> Iterator[Made]:
     yield "restart_policy of nothing", [inspect.restart_policy(each) for each in ({}, {"HostConfig": None})]
     yield "wal_file", p.wal_file("/f")
     yield "work_dir", p.work_dir("/w")
+    yield "file_times", history.file_times(SHELL_ODD)
+    yield "etcd_is_working", activity.etcd_is_working()
+    yield "written", activity.written(SHELL_ODD)
+    yield "is_root", login_shell.is_root()
+    yield "engine_offer", login_shell.engine_offer("docker")
+
+
+def _bump() -> Iterator[Made]:
+    yield "content", bump.content(CTL)
+    yield "content of a large database on 3.7", bump.content(CTL, values=False, pages=9, from_index=True)
+    yield "write_record", bump.write_record(PLAIN, "partial", {"revision": 7})
+    yield "read_record", bump.read_record(PLAIN)
+    yield "snapshot_index", bump.snapshot_index(PLAIN, "partial")
+    yield "patch_database", bump.patch_database(PLAIN, "partial", [Patch(4096, b"a\0")])
+
+
+def _peers() -> Iterator[Made]:
+    files = evidence.CertificateFiles("/c.pem", "/k.pem", "/ca.pem")
+    route = peer_copy.PeerRoute("10.0.0.2", 2380, files, files)
+    yield "has_openssl", peer_copy.has_openssl()
+    yield "receive", peer_copy.receive(PLAIN, "partial", 5000, route)
+    yield "send", peer_copy.send("/d/member", [("snap/db", 0, 4096), ("wal/0.wal", 56, 904)], route)
+    yield "call", election.call(election.ElectionCandidate("https://10.0.0.1:2380", 1, 2, 3, 4, 1, (2380,), files))
+
+
+def _salvage() -> Iterator[Made]:
+    pair = DataPair(Base(BaseKind.OWN, size=8192, sha256="ab" * 32), ("0.wal", "1.wal"), 512, "00ff", "1.snap")
+    yield "intact_rows", salvage.intact_rows(SHELL_ODD, MetaPage(4096, 3, 9, 7), 5, {b"key"})
+    yield "file_part", salvage.file_part(SHELL_ODD, 10, 20)
+    yield "begin", salvage.begin(PLAIN, 5000)
+    yield "copy_base", salvage.copy_base(PLAIN, SHELL_ODD, 8192)
+    yield "receive_base", salvage.receive_base(PLAIN, 8192)
+    yield "assemble", salvage.assemble(PLAIN, pair, 9000)
 
 
 PIECES = (
@@ -253,11 +304,11 @@ def _snapshots() -> Iterator[Made]:
     for odd, paths in PLACES:
         yield f"adopt_restored{odd}", restore.adopt_restored(paths, "/d")
         yield f"restore_state{odd}", restore.restore_state(paths)
-    for odd, tool, bump in (
+    for odd, tool, by in (
         ("", restore.RestoreTool("etcdctl", False), 0),
         (" raised", restore.RestoreTool("etcdutl", True), 10**9),
     ):
-        more: dict[str, Any] = {"size": 1 << 20, "bump": bump, "owner": "0:0"}
+        more: dict[str, Any] = {"size": 1 << 20, "bump": by, "owner": "0:0"}
         yield f"restore_into{odd}", restore.restore_into("docker", "etcd:v3", tool, PLAIN, "restored", ONE, **more)
     yield "boot_proof", restore.boot_proof("docker", "etcd:v3", PLAIN, "etcd-q", ["A=1"])
     yield "digest", s.digest("/f", 1 << 20)
@@ -386,6 +437,9 @@ def _distributions() -> Iterator[Made]:
     yield "send_token", distributions.send_token(SHELL_ODD)
     yield "begin_join", distributions.begin_join(SHELL_ODD, "https://10.0.0.1:6443")
     yield "end_join", distributions.end_join(SHELL_ODD)
+    yield "has", programs.has("/usr/local/bin/etcd:v3.6.4")
+    yield "save", programs.save("/usr/local/bin/etcd:v3.6.4")
+    yield "load", programs.load("/usr/local/bin/etcd:v3.6.4")
     yield "install", programs.install("/usr/local/bin", "3.6")
     yield (
         "members by curl",
@@ -396,7 +450,6 @@ def _distributions() -> Iterator[Made]:
 
 
 def _services() -> Iterator[Made]:
-    """Without the functions with which each script begins."""
     v = services
     made: dict[str, Any] = {
         "autostart": v.autostart("etcd", "always"),
@@ -423,17 +476,15 @@ def _services() -> Iterator[Made]:
         "stop_neighbours": v.stop_neighbours(PLAIN, ["kube-apiserver", "x"]),
         "version": v.version(),
     }
-    shared = (readable(v.LIBRARY), readable(v.CHANGES))
-    for label, value in made.items():
-        text = told(value)
-        for functions in shared:
-            text = text.replace(functions, "…")
-        yield label, text
+    yield from made.items()
 
 
 MADE: dict[str, Callable[[], Iterator[Made]]] = {
     "actions": _actions,
+    "bump": _bump,
     "busy": _busy,
+    "peers": _peers,
+    "salvage": _salvage,
     "containers": _containers,
     "etcdctl": _etcdctl,
     "evidence": _evidence,
@@ -477,12 +528,20 @@ LONG = 20
 """So many lines that a script begins with like one before it stand there alone."""
 
 
+def _without_files(text: str) -> str:
+    """Name each file of commands/scripts in place of its text, which is reviewed there."""
+    for file in FILES:
+        content = file.read_text().strip()
+        text = text.replace(content, f"… {file.name}").replace(shell.quote(content)[1:-1], f"… {file.name}")
+    return text
+
+
 def module_text(module: str) -> str:
     """All of one module."""
     scripts: dict[str, list[str]] = {}
     text = ""
     for label, value in MADE[module]():
-        head, begin, script = told(value).partition("set -eu\n")
+        head, begin, script = _without_files(told(value)).partition("set -eu\n")
         lines = script.split("\n")
         alike = [(_same_lines(lines, before), name) for name, before in scripts.items()]
         same, first = max(alike, key=lambda each: each[0], default=(0, ""))

@@ -5,10 +5,13 @@ from __future__ import annotations
 import difflib
 import importlib
 import inspect
+import pkgutil
+import sys
 
 import pytest
 from rich.cells import cell_len
 
+from fleetrecover import commands
 from fleetrecover.cli.manpage import all_entries
 from fleetrecover.cli.root import program
 from tests.golden.answers import answers_text
@@ -90,14 +93,26 @@ def test_what_is_made_of_answers() -> None:
     same(ANSWERS.read_text(), answers_text(), "answers")
 
 
-@pytest.mark.parametrize("module", MADE)
-def test_no_command_is_left_out(module: str) -> None:
-    parts = (module, "restore", "schedule") if module == "snapshots" else (module,)  # they share one golden file
-    found = [importlib.import_module(f"fleetrecover.commands.{part}") for part in parts]
-    called = {label.split()[0] for label, _ in MADE[module]()}
-    ours = [each for one in found for each in vars(one).items() if getattr(each[1], "__module__", "") == one.__name__]
-    makers = {name for name, each in ours if inspect.isfunction(each) and not name.startswith("_") and _makes(each)}
-    assert makers <= called
+def test_every_function_that_makes_a_command_is_in_the_golden_texts() -> None:
+    called = set()
+    sys.setprofile(lambda frame, event, _: called.add(frame.f_code))
+    try:
+        for made in MADE.values():
+            list(made())
+    finally:
+        sys.setprofile(None)
+    missing = []
+    for found in pkgutil.iter_modules(commands.__path__):
+        module = importlib.import_module(f"{commands.__name__}.{found.name}")
+        classes = [each for each in vars(module).values() if inspect.isclass(each)]
+        missing += [
+            f"{found.name}.{each.__qualname__}"
+            for owner in (module, *classes)
+            for name, each in vars(owner).items()
+            if inspect.isfunction(each) and each.__module__ == module.__name__ and not name.startswith("_")
+            if _makes(each) and each.__code__ not in called
+        ]
+    assert not missing, f"add to tests/golden/commands.py: {missing}"
 
 
 def _makes(function: object) -> bool:

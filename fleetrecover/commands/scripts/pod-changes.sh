@@ -1,0 +1,47 @@
+# Functions that stop and start a static pod. $m holds the manifests, and $a those that are set aside.
+find_it() {
+  for f in "$m"/* "$a"/*; do if [ -f "$f" ] && [ "$(of "$f")" = "$1" ]; then return 0; fi; done
+  echo "no manifest has the id $1" >&2
+  return 1
+}
+there() { [ -d "/proc/$1" ]; }
+end() {
+  kill "$1" 2>/dev/null || true
+  n=0
+  while there "$1" && [ "$n" -lt $((FR_GRACE * 10)) ]; do sleep 0.1; n=$((n + 1)); done
+  if there "$1"; then kill -KILL "$1" 2>/dev/null || true; fi
+  while there "$1" && [ "$n" -lt $((FR_GRACE * 10 + 50)) ]; do sleep 0.1; n=$((n + 1)); done
+}
+end_ours() { ours | while read -r id pid; do if [ "$id" = "$1" ]; then end "$pid"; fi; done; }
+drop() {
+  end_ours "$1"
+  delete "$1" >/dev/null 2>&1 || true
+}
+let_kubelet() {
+  if [ -e "$a/$FR_KUBELET" ] || ! kubelet; then systemctl start kubelet; rm -f "$a/$FR_KUBELET"; fi
+}
+end_pods() {
+  n=0
+  while kubelet && [ -n "$(pods)" ] && [ "$n" -lt $((FR_TAKE_OVER * 5)) ]; do sleep 0.2; n=$((n + 1)); done
+  if [ -z "$(pods)" ]; then return 0; fi
+  if kubelet; then : >"$a/$FR_KUBELET"; sync; systemctl stop kubelet; fi
+  pods | while read -r _ pid; do end "$pid"; done
+  if [ -e "$a/$FR_KUBELET" ]; then let_kubelet; fi
+  [ -z "$(pods)" ]
+}
+# it runs, or the kubelet has made a container for it since: whether that one stays up is asked of etcd
+begun() {
+  n=0
+  while [ "$n" -lt "$1" ]; do
+    if [ -n "$(pods)" ] || theirs | grep -qvxF "$was"; then return 0; fi
+    sleep 0.2
+    n=$((n + 1))
+  done
+  return 1
+}
+start_pod() {
+  was=$(theirs)
+  let_kubelet
+  # it looks every 20 s where it is not told; what has crashed again and again waits, up to 5 minutes, but not for a new kubelet
+  begun 80 || { systemctl restart kubelet; begun 100; } || { echo "the kubelet does not start etcd" >&2; exit 1; }
+}

@@ -1,0 +1,32 @@
+# The same functions for CRI-O and for containerd.
+if is_crio; then
+  engine() { echo "$FR_CRIO"; }
+  answers() { k version >/dev/null; }
+  theirs() { of_crio --all; }
+  pods() {
+    of_crio | while read -r id; do
+      pid=$(pid_of "$id") || pid=
+      if [ -n "$pid" ] && [ -d "/proc/$pid" ]; then echo "$id $pid"; fi
+    done
+  }
+  has() { [ -n "$(k images --quiet "$1")" ]; }
+  ours() { if command -v podman >/dev/null; then podman ps --format '{{.Names}} {{.Pid}}' | sed '/ 0$/d'; fi; }
+  start_ours() { podman start "$1" >/dev/null; }
+  delete() { podman rm --force "$1"; }
+else
+  engine() { echo containerd; }
+  c() { ctr --namespace k8s.io "$@"; }
+  answers() { c tasks ls >/dev/null; }
+  theirs() { c containers ls -q "$FR_THEIRS" | member c containers info; }
+  has() { [ -n "$(c images ls -q "name==$1")" ]; }
+  ours() { c tasks ls | while read -r id pid state _; do if [ "$state" = RUNNING ]; then echo "$id $pid"; fi; done; }
+  pods() {
+    of_kubelet=$(theirs)
+    ours | while read -r id pid; do if echo "$of_kubelet" | grep -qxF "$id"; then echo "$id $pid"; fi; done
+  }
+  start_ours() {
+    c tasks delete "$1" >/dev/null 2>&1 || true
+    c tasks start --detach --log-uri "file://$a/$1.log" "$1" >/dev/null
+  }
+  delete() { c tasks delete "$1"; c containers delete "$1"; }
+fi

@@ -1,0 +1,52 @@
+"""Every script that is sent to a node passes shellcheck as POSIX sh, with the functions and variables that it is given."""
+
+import shutil
+import subprocess
+
+import pytest
+
+from fleetrecover.commands.base import Action, Probe
+from fleetrecover.model import Command
+from fleetrecover.remote.script import OPENING, batch_script
+from tests.golden.commands import FILES, MADE
+
+INTENDED = {
+    "SC1007": "`a= b=` sets both to nothing",
+    "SC2034": "a script need not use every variable of its library",
+    "SC2043,SC2050,SC2157": "a test or loop is constant once its arguments are filled in",
+    "SC2221,SC2222": "one refusal of etcd has a case of its own before that for all of them",
+    "SC3013": "dash, bash and busybox all have `test -ef`",
+}
+
+
+def scripts():
+    yield "batch", OPENING + batch_script([Command("nothing", "true")]).text.decode()
+    for module, made in MADE.items():
+        for label, value in made():
+            command = value.command if isinstance(value, Action | Probe) else value
+            if isinstance(command, Command):
+                yield f"{module} {label}", command.script
+            elif label.startswith("schedule_script"):
+                yield label, value
+
+
+@pytest.mark.long
+@pytest.mark.skipif(not shutil.which("shellcheck"), reason="needs shellcheck, which `make test` installs")
+def test_shellcheck_has_no_warning(tmp_path):
+    for label, script in {script: (label, script) for label, script in scripts()}.values():
+        (tmp_path / label.replace(" ", "-")).write_text(script)
+    options = ["--shell=sh", "--severity=warning", "--format=gcc", f"--exclude={','.join(INTENDED)}"]
+    names = sorted(each.name for each in tmp_path.iterdir())
+    done = subprocess.run(["shellcheck", *options, *names], cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stdout) == (0, "")
+
+
+def test_every_file_is_part_of_a_script_that_is_checked():
+    checked = "\n".join(script for _, script in scripts())
+    assert [file.name for file in FILES if file.read_text().splitlines()[0] not in checked] == []
+
+
+def test_the_perl_compiles():
+    for file in FILES:
+        if file.suffix == ".pl":
+            subprocess.run(["perl", "-c", file], check=True, capture_output=True)
