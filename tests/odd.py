@@ -19,6 +19,7 @@ from fleetrecover.commands import (
     distributions,
     etcdctl,
     evidence,
+    history,
     kubernetes,
     login_shell,
     peer_copy,
@@ -172,6 +173,7 @@ def every_probe() -> Iterator[tuple[str, Probe[Any]]]:
         activity,
         peer_copy,
         salvage,
+        history,
     ):
         for name, function in inspect.getmembers(module, inspect.isfunction):
             gives = typing.get_type_hints(function).get("return")

@@ -440,7 +440,7 @@ def test_a_hosts_own_etcdctl_is_told_what_there_is_and_nothing_empty(tls: tuple[
 def test_the_loop_looks_as_often_as_one_is_due_and_at_least_every_minute(every: int, pause: int) -> None:
     ctl = Etcdctl(Containers(), "etcd", "n1:2379")
     text = schedule_script("docker", ctl, "etcd", "/x", "/x", SchedulePaths("/s"), Schedule(every, 1))
-    assert f"due; sleep {pause}; done" in text
+    assert f" tick={pause}\n" in text
 
 
 def test_without_systemd_and_cron_a_loop_is_started_and_its_process_written_down(tmp_path: Path) -> None:

@@ -43,10 +43,12 @@ unseen() {
   id=$2
   [ "${#id}" = 64 ] || id=$("$1" inspect --type container -f '{{.Id}}' "$2" 2>/dev/null) || return 1
   [ "${#id}" = 64 ] && [ -n "$(theirs)" ] || return 1
+  # shellcheck disable=SC2046  # several numbers
   kill $(theirs) 2>/dev/null || :
   n=0
   while [ -n "$(theirs)" ]; do
     n=$((n + 1))
+    # shellcheck disable=SC2046
     [ "$n" != 30 ] || kill -9 $(theirs) 2>/dev/null || :
     [ "$n" -lt 35 ] || return 1
     sleep 1
@@ -81,10 +83,12 @@ unseen() {
   id=$2
   [ "${#id}" = 64 ] || id=$("$1" inspect --type container -f '{{.Id}}' "$2" 2>/dev/null) || return 1
   [ "${#id}" = 64 ] && [ -n "$(theirs)" ] || return 1
+  # shellcheck disable=SC2046  # several numbers
   kill $(theirs) 2>/dev/null || :
   n=0
   while [ -n "$(theirs)" ]; do
     n=$((n + 1))
+    # shellcheck disable=SC2046
     [ "$n" != 30 ] || kill -9 $(theirs) 2>/dev/null || :
     [ "$n" -lt 35 ] || return 1
     sleep 1
@@ -163,10 +167,12 @@ unseen() {
   id=$2
   [ "${#id}" = 64 ] || id=$("$1" inspect --type container -f '{{.Id}}' "$2" 2>/dev/null) || return 1
   [ "${#id}" = 64 ] && [ -n "$(theirs)" ] || return 1
+  # shellcheck disable=SC2046  # several numbers
   kill $(theirs) 2>/dev/null || :
   n=0
   while [ -n "$(theirs)" ]; do
     n=$((n + 1))
+    # shellcheck disable=SC2046
     [ "$n" != 30 ] || kill -9 $(theirs) 2>/dev/null || :
     [ "$n" -lt 35 ] || return 1
     sleep 1
@@ -222,10 +228,12 @@ unseen() {
   id=$2
   [ "${#id}" = 64 ] || id=$("$1" inspect --type container -f '{{.Id}}' "$2" 2>/dev/null) || return 1
   [ "${#id}" = 64 ] && [ -n "$(theirs)" ] || return 1
+  # shellcheck disable=SC2046  # several numbers
   kill $(theirs) 2>/dev/null || :
   n=0
   while [ -n "$(theirs)" ]; do
     n=$((n + 1))
+    # shellcheck disable=SC2046
     [ "$n" != 30 ] || kill -9 $(theirs) 2>/dev/null || :
     [ "$n" -lt 35 ] || return 1
     sleep 1
@@ -258,10 +266,12 @@ unseen() {
   id=$2
   [ "${#id}" = 64 ] || id=$("$1" inspect --type container -f '{{.Id}}' "$2" 2>/dev/null) || return 1
   [ "${#id}" = 64 ] && [ -n "$(theirs)" ] || return 1
+  # shellcheck disable=SC2046  # several numbers
   kill $(theirs) 2>/dev/null || :
   n=0
   while [ -n "$(theirs)" ]; do
     n=$((n + 1))
+    # shellcheck disable=SC2046
     [ "$n" != 30 ] || kill -9 $(theirs) 2>/dev/null || :
     [ "$n" -lt 35 ] || return 1
     sleep 1
@@ -313,10 +323,12 @@ unseen() {
   id=$2
   [ "${#id}" = 64 ] || id=$("$1" inspect --type container -f '{{.Id}}' "$2" 2>/dev/null) || return 1
   [ "${#id}" = 64 ] && [ -n "$(theirs)" ] || return 1
+  # shellcheck disable=SC2046  # several numbers
   kill $(theirs) 2>/dev/null || :
   n=0
   while [ -n "$(theirs)" ]; do
     n=$((n + 1))
+    # shellcheck disable=SC2046
     [ "$n" != 30 ] || kill -9 $(theirs) 2>/dev/null || :
     [ "$n" -lt 35 ] || return 1
     sleep 1
@@ -351,10 +363,12 @@ unseen() {
   id=$2
   [ "${#id}" = 64 ] || id=$("$1" inspect --type container -f '{{.Id}}' "$2" 2>/dev/null) || return 1
   [ "${#id}" = 64 ] && [ -n "$(theirs)" ] || return 1
+  # shellcheck disable=SC2046  # several numbers
   kill $(theirs) 2>/dev/null || :
   n=0
   while [ -n "$(theirs)" ]; do
     n=$((n + 1))
+    # shellcheck disable=SC2046
     [ "$n" != 30 ] || kill -9 $(theirs) 2>/dev/null || :
     [ "$n" -lt 35 ] || return 1
     sleep 1
@@ -376,10 +390,12 @@ unseen() {
   id=$2
   [ "${#id}" = 64 ] || id=$("$1" inspect --type container -f '{{.Id}}' "$2" 2>/dev/null) || return 1
   [ "${#id}" = 64 ] && [ -n "$(theirs)" ] || return 1
+  # shellcheck disable=SC2046  # several numbers
   kill $(theirs) 2>/dev/null || :
   n=0
   while [ -n "$(theirs)" ]; do
     n=$((n + 1))
+    # shellcheck disable=SC2046
     [ "$n" != 30 ] || kill -9 $(theirs) 2>/dev/null || :
     [ "$n" -lt 35 ] || return 1
     sleep 1

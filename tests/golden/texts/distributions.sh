@@ -18,6 +18,80 @@ s='it'"'"'s $HOME; a b'
 [ ! -s "$s/token" ] || echo token
 [ ! -s "$s/tls/etcd/server-ca.crt" ] || echo "ca=$(sha256sum <"$s/tls/etcd/server-ca.crt" | cut -c 1-64)"
 
+=== readiness
+server-ready: at most 30.0 s, 8388608 bytes, exit codes 0
+state=$(systemctl is-active -- k3s)
+if [ "$state" != active ] || [ 6443 = 0 ] || ! command -v curl >/dev/null 2>&1; then echo "$state"; exit 0; fi
+cd 'it'"'"'s $HOME; a b'/tls || exit 1
+curl -q --silent --noproxy '*' --max-time 10 --cacert server-ca.crt --cert client-admin.crt \
+  --key client-admin.key --output /dev/null --write-out 'active %{http_code}' https://127.0.0.1:6443/readyz || true
+
+=== send_token
+server-token: at most 20.0 s, 8388608 bytes, exit codes 0
+head -c 65536 'it'"'"'s $HOME; a b'/token
+
+=== begin_join
+begin-join: at most 60.0 s, 8388608 bytes, exit codes 0
+shown: write 'it'"'"'s $HOME; a b.d/zz-fleetrecover-join.yaml': server: https://10.0.0.1:6443, and the cluster's token
+set -eu
+umask 077
+token=$(sed "s/'/''/g")
+[ -n "$token" ]
+mkdir -p 'it'"'"'s $HOME; a b'.d
+printf "server: %s\ntoken: '%s'\n" https://10.0.0.1:6443 "$token" >'it'"'"'s $HOME; a b.d/zz-fleetrecover-join.yaml'.new
+mv -f 'it'"'"'s $HOME; a b.d/zz-fleetrecover-join.yaml'.new 'it'"'"'s $HOME; a b.d/zz-fleetrecover-join.yaml'
+sync -f 'it'"'"'s $HOME; a b.d' 2>/dev/null || sync
+undo: the file is removed once the server has joined
+
+=== end_join
+end-join: at most 60.0 s, 8388608 bytes, exit codes 0
+set -eu
+umask 077
+rm -f 'it'"'"'s $HOME; a b.d/zz-fleetrecover-join.yaml'
+undo: -
+
+=== has
+has-program: at most 20.0 s, 8388608 bytes, exit codes 0
+if [ -x /usr/local/bin/etcd ] && [ "$(env -i /usr/local/bin/etcd --version 2>/dev/null | sed -n 's/^etcd Version: //p')" = 3.6.4 ]; then echo /usr/local/bin/etcd:v3.6.4; fi
+
+=== save
+program-save: at most 3600.0 s, 17179869184 bytes, exit codes 0
+shown: tar -c etcd etcdctl etcdutl
+cd /usr/local/bin && for f in etcd etcdctl etcdutl; do if [ -f $f ]; then echo $f; fi; done | tar -chf - -T -
+
+=== load
+program-load: at most 3600.0 s, 8388608 bytes, exit codes 0
+shown: tar -x -C /usr/local/bin
+set -eu
+umask 077
+if [ -e /usr/local/bin/etcd ]; then echo "/usr/local/bin/etcd is there in another version" >&2; exit 1; fi
+umask 022; rm -rf -- /usr/local/bin/.fleetrecover-new; mkdir -p /usr/local/bin/.fleetrecover-new
+tar -xf - -C /usr/local/bin/.fleetrecover-new
+for f in /usr/local/bin/.fleetrecover-new/*; do
+  t=/usr/local/bin/${f##*/}; chown 0:0 "$f"; chmod 755 "$f"
+  [ -e "$t" ] || mv "$f" "$t"
+done
+rm -rf -- /usr/local/bin/.fleetrecover-new
+undo: the programs stay
+
+=== install
+program-install: at most 3600.0 s, 8388608 bytes, exit codes 0
+shown: tar -x -C /usr/local/bin
+set -eu; umask 022
+mkdir -p /usr/local/bin/.fleetrecover-new.$$; trap 'rm -rf -- /usr/local/bin/.fleetrecover-new.$$' EXIT
+tar -xf - -C /usr/local/bin/.fleetrecover-new.$$
+found=$(env -i /usr/local/bin/.fleetrecover-new.$$/etcd --version | sed -n 's/^etcd Version: //p')
+case $found in 3.6.*) ;; *) echo "etcd reports the version '$found'", not 3.6 >&2; exit 1 ;; esac
+sync -f /usr/local/bin/.fleetrecover-new.$$ 2>/dev/null || sync
+for f in /usr/local/bin/.fleetrecover-new.$$/*; do [ -e /usr/local/bin/"${f##*/}" ] || mv "$f" /usr/local/bin/; done
+
+=== members by curl
+member-list: at most 15.0 s, 8388608 bytes, exit codes 0
+sh -c 'PATH=$PATH:/usr/local/bin:/usr/bin:/opt/bin:/usr/local/sbin:/usr/sbin
+… etcdctl-by-curl.sh
+exec env "$@"
+' k3s ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/server/tls/etcd/ca ETCDCTL_CERT=c ETCDCTL_KEY=k etcdctl --dial-timeout=3s --command-timeout=5s member list -w json
+
 === keep_bootstrap
 keep-server-files: at most 60.0 s, 8388608 bytes, exit codes 0
 shown: mv 'it'"'"'s $HOME; a b'/{tls,cred,token} /d.keep/r1/server-files/   (they are another cluster's)

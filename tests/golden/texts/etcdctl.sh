@@ -258,58 +258,32 @@ code=$?
 case $said in *'unknown flag: --rev'*|*'unknown method HashKV'*) ;;
   *) printf '%s\n' "$said" >&2; exit "$code" ;;
 esac
-get() { docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=1800s get --from-key --consistency=s -w json "$@"; }
-rev=30 limit=500
-from= sum=
-while :; do
-  summary=$({ get --rev="$rev" --limit="$limit" -- "$from" && echo '{complete'; } | tr '{' '\n' | awk '
-    /^"key":/ {
-      print | "sha256sum"; last = substr($0, 8, index(substr($0, 8), "\"") - 1); more = index($0, "],\"more\":true"); next
-    }
-    match($0, /"revision":[0-9]+/) { revision = substr($0, RSTART + 11, RLENGTH - 11) }
-    /^complete$/ { complete = 1 }
-    END { print "" | "sha256sum"; if (close("sha256sum") || !complete) exit 1; print revision, more + 0, last }') || exit 1
-  set -- $summary
-  [ "${#1}" = 64 ] && [ "$#" -ge 4 ] || { echo "a page of keys could not be hashed" >&2; exit 1; }
-  [ "$rev" != 0 ] || rev=$3
-  sum=$(printf '%s\n' "$sum$1" | sha256sum) || exit 1
-  [ "$4" != 0 ] || break
-  last=$5
+get() {
+docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=1800s get --from-key --consistency=s -w json "$@"
+}
+next_page() {
   next=$(printf '%s\n' "$last" | base64 -d | od -An -v -to1 | tr -d '\n' | sed 's/ 000.*//; s/ /\\/g')
   next=$(printf "$next.")
   [ "${next%.}" != "$from" ] || limit=$((limit * 2))
   from=${next%.}
-done
-sum=$((0x$(printf '%.8s' "$sum")))
-printf '[{"HashKV":{"header":{"revision":%s},"hash":%s,"compact_revision":-2}}]\n' "$3" "$sum"
+}
+rev=30 limit=500 FR_OF_KEYS=-2
+… hash-keys.sh
 
 === Etcdctl.hash_keys
 hashkv: at most 3000.0 s, 8388608 bytes, exit codes 0
 shown: docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=1800s get --from-key --consistency=s -w json --rev=30 --limit=500 KEY | sha256sum  # for each page
-get() { docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=1800s get --from-key --consistency=s -w json "$@"; }
-rev=30 limit=500
-from= sum=
-while :; do
-  summary=$({ get --rev="$rev" --limit="$limit" -- "$from" && echo '{complete'; } | tr '{' '\n' | awk '
-    /^"key":/ {
-      print | "sha256sum"; last = substr($0, 8, index(substr($0, 8), "\"") - 1); more = index($0, "],\"more\":true"); next
-    }
-    match($0, /"revision":[0-9]+/) { revision = substr($0, RSTART + 11, RLENGTH - 11) }
-    /^complete$/ { complete = 1 }
-    END { print "" | "sha256sum"; if (close("sha256sum") || !complete) exit 1; print revision, more + 0, last }') || exit 1
-  set -- $summary
-  [ "${#1}" = 64 ] && [ "$#" -ge 4 ] || { echo "a page of keys could not be hashed" >&2; exit 1; }
-  [ "$rev" != 0 ] || rev=$3
-  sum=$(printf '%s\n' "$sum$1" | sha256sum) || exit 1
-  [ "$4" != 0 ] || break
-  last=$5
+get() {
+docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=1800s get --from-key --consistency=s -w json "$@"
+}
+next_page() {
   next=$(printf '%s\n' "$last" | base64 -d | od -An -v -to1 | tr -d '\n' | sed 's/ 000.*//; s/ /\\/g')
   next=$(printf "$next.")
   [ "${next%.}" != "$from" ] || limit=$((limit * 2))
   from=${next%.}
-done
-sum=$((0x$(printf '%.8s' "$sum")))
-printf '[{"HashKV":{"header":{"revision":%s},"hash":%s,"compact_revision":-2}}]\n' "$3" "$sum"
+}
+rev=30 limit=500 FR_OF_KEYS=-2
+… hash-keys.sh
 
 === Etcdctl.key_count
 key-count: at most 70.0 s, 8388608 bytes, exit codes 0
@@ -420,4 +394,52 @@ done
 printf '%s\n' "$said" >&2
 exit "$code"
 undo: member remove
+
+=== Etcdctl.revision
+revision: at most 15.0 s, 8388608 bytes, exit codes 0
+p=$(docker inspect --type container --format '{{.State.Pid}}' etcd 2>/dev/null) || :
+p=${p#/proc/}; p=${p%%/*}
+n=$(command -v nsenter) || n=
+if [ "${p:-0}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root/usr/local/bin/etcdctl" ] && ! grep -qs ETCDCTL_USER "/proc/$p/environ"; then
+  exec env -i GOMAXPROCS=1 ETCDCTL_API=3 ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/ca.pem ETCDCTL_CERT=/cert.pem ETCDCTL_KEY=/key.pem "$n" -t "$p" -m -n -r -- /usr/local/bin/etcdctl --dial-timeout=3s --command-timeout=5s get health --keys-only -w json
+fi
+exec docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=5s get health --keys-only -w json
+
+=== Etcdctl.keys_from
+key-page: at most 70.0 s, 8388608 bytes, exit codes 0
+shown: docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=60s get --from-key --keys-only --consistency=s --limit=5000 --rev=100 -w json KEY
+docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=60s get --from-key --keys-only --consistency=s --limit=5000 --rev=100 -w json -- "$(printf '«/registry/»')"
+
+=== Etcdctl.disarm
+alarm-disarm: at most 22.0 s, 8388608 bytes, exit codes 0
+end=$(($(date +%s) + 2))
+while :; do
+{ said=$({ out=$(
+docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=10s alarm disarm
+) && printf '%s\n' "$out" >&9; } 2>&1); } 9>&1
+code=$?
+[ "$code" != 0 ] && [ "$(date +%s)" -lt "$end" ] || break
+case $said in
+*'unhealthy cluster'*) sleep 0.6 2>/dev/null || sleep 1 ;;
+*'unhealthy cluster'*|*'re-configuration failed due to not enough started members'*|*'too many learner members'*|*'in sync with leader'*) ;;
+*) break ;;
+esac
+sleep 0.2 2>/dev/null || sleep 1
+done
+printf '%s\n' "$said" >&2
+exit "$code"
+undo: etcd raises it again by itself
+
+=== transaction
+read-keys: at most 85.0 s, 8388608 bytes, exit codes 0
+{ said=$(docker exec -i -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=60s txn -w json 2>&1 >&3); } 3>&1 && exit 0
+printf '%s\n' "$said" | grep -oE 'etcdserver: [a-z ,:]+|context deadline exceeded' | tail -n 1 >&2
+exit 1
+
+=== create_keys
+create-keys: at most 85.0 s, 8388608 bytes, exit codes 0
+{ said=$(docker exec -i -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=60s txn -w json 2>&1 >&3); } 3>&1 && exit 0
+printf '%s\n' "$said" | grep -oE 'etcdserver: [a-z ,:]+|context deadline exceeded' | tail -n 1 >&2
+exit 1
+undo: delete the objects again
 

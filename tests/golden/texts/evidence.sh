@@ -77,6 +77,21 @@ for f in /fast/wal/*.wal snap/*.snap snap/db; do
   if [ -f "$f" ]; then stat -c "%Y ${f##*/}" "$f"; fi
 done
 
+=== local_addresses
+local-addresses: at most 20.0 s, 8388608 bytes, exit codes 0
+[ "$(cat /proc/sys/net/ipv4/ip_nonlocal_bind 2>/dev/null)" != 1 ] || exit 0
+awk '/32 host LOCAL/ { print address } { address = $2 }' /proc/net/fib_trie 2>/dev/null || true
+
+=== other_databases
+other-databases: at most 20.0 s, 8388608 bytes, exit codes 0
+d=/d
+for o in "$d" "$d"?* "${d%/*}"/*etcd* /m 'it'"'"'s $HOME; a b'; do
+  for f in "$o"/snap/db "$o"/*/snap/db "$o"/*/member/snap/db; do
+    case $f in *.fleetrecover/*|*[!A-Za-z0-9._:+/-]*) continue ;; esac
+    if [ -f "$f" ] && [ -r "$f" ]; then stat -L -c "%s %n" "$f"; fi
+  done
+done
+
 === ports
 peer-ports: at most 12.0 s, 8388608 bytes, exit codes 0
 try() {

@@ -7,89 +7,25 @@ m=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/de
 m=${m:-/etc/kubernetes/manifests}
 m=${m%/}
 a=$m.fleetrecover
-
 pod_names() { sed -n "s/^  name: *[^a-z0-9]*\([a-z0-9.-]*\).*/\1/p" "$@" 2>/dev/null || true; }; label() { echo "$2" | sed -n "s/.*io.kubernetes.pod.$1\": *\"\([^\"]*\).*/\1/p" | head -n 1; }; member() { others=; if pod_names "$m"/* "$m.fleetrecover"/* | grep -qx etcd; then others=$(pod_names "$m"/*); fi; while read -r one; do said=$("$@" "$one" 2>/dev/null) || said=; case $(label uid "$said") in *-*) continue ;; esac; pod=$(label name "$said"); for other in $others; do case $pod in "$other"-*) [ "$other" = etcd ] || continue 2 ;; esac; done; echo "$one"; done; }
-if grep -qs "crio[.]sock" /var/lib/kubelet/config.yaml /var/lib/kubelet/kubeadm-flags.env || { ! command -v ctr && command -v crio; } >/dev/null; then
-  engine() { echo CRI-O; }
-  k() { crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s "$@"; }
-  answers() { k version >/dev/null; }
-  theirs() { k ps --all --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | member k inspect; }
-  pods() {
-    k ps --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | member k inspect | while read -r id; do
-      pid=$(k inspect --output go-template --template "{{.info.pid}}" "$id") || pid=
-      if [ -n "$pid" ] && [ -d "/proc/$pid" ]; then echo "$id $pid"; fi
-    done
-  }
-  has() { [ -n "$(k images --quiet "$1")" ]; }
-  ours() { if command -v podman >/dev/null; then podman ps --format '{{.Names}} {{.Pid}}' | sed '/ 0$/d'; fi; }
-  start_ours() { podman start "$1" >/dev/null; }
-  delete() { podman rm --force "$1"; }
-else
-  engine() { echo containerd; }
-  c() { ctr --namespace k8s.io "$@"; }
-  answers() { c tasks ls >/dev/null; }
-  theirs() { c containers ls -q 'labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system' | member c containers info; }
-  has() { [ -n "$(c images ls -q "name==$1")" ]; }
-  ours() { c tasks ls | while read -r id pid state _; do if [ "$state" = RUNNING ]; then echo "$id $pid"; fi; done; }
-  pods() {
-    of_kubelet=$(theirs)
-    ours | while read -r id pid; do if echo "$of_kubelet" | grep -qxF "$id"; then echo "$id $pid"; fi; done
-  }
-  start_ours() {
-    c tasks delete "$1" >/dev/null 2>&1 || true
-    c tasks start --detach --log-uri "file://$a/$1.log" "$1" >/dev/null
-  }
-  delete() { c tasks delete "$1"; c containers delete "$1"; }
-fi
+is_crio() {
+grep -qs "crio[.]sock" /var/lib/kubelet/config.yaml /var/lib/kubelet/kubeadm-flags.env || { ! command -v ctr && command -v crio; } >/dev/null
+}
+k() {
+crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s "$@"
+}
+pid_of() {
+k inspect --output go-template --template "{{.info.pid}}" "$1"
+}
+of_crio() {
+k ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | member k inspect
+}
+FR_CRIO=CRI-O FR_THEIRS='labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
+… pod-engine.sh
 kubelet() { systemctl is-active --quiet kubelet 2>/dev/null; }
 of() { { stat -c %i "$1"; cat "$1"; } | sha256sum | cut -c 1-32; }
-
-find_it() {
-  for f in "$m"/* "$a"/*; do if [ -f "$f" ] && [ "$(of "$f")" = "$1" ]; then return 0; fi; done
-  echo "no manifest has the id $1" >&2
-  return 1
-}
-there() { [ -d "/proc/$1" ]; }
-end() {
-  kill "$1" 2>/dev/null || true
-  n=0
-  while there "$1" && [ "$n" -lt 300 ]; do sleep 0.1; n=$((n + 1)); done
-  if there "$1"; then kill -KILL "$1" 2>/dev/null || true; fi
-  while there "$1" && [ "$n" -lt 350 ]; do sleep 0.1; n=$((n + 1)); done
-}
-end_ours() { ours | while read -r id pid; do if [ "$id" = "$1" ]; then end "$pid"; fi; done; }
-drop() {
-  end_ours "$1"
-  delete "$1" >/dev/null 2>&1 || true
-}
-let_kubelet() {
-  if [ -e "$a/kubelet-to-start" ] || ! kubelet; then systemctl start kubelet; rm -f "$a/kubelet-to-start"; fi
-}
-end_pods() {
-  n=0
-  while kubelet && [ -n "$(pods)" ] && [ "$n" -lt 30 ]; do sleep 0.2; n=$((n + 1)); done
-  if [ -z "$(pods)" ]; then return 0; fi
-  if kubelet; then : >"$a/kubelet-to-start"; sync; systemctl stop kubelet; fi
-  pods | while read -r _ pid; do end "$pid"; done
-  if [ -e "$a/kubelet-to-start" ]; then let_kubelet; fi
-  [ -z "$(pods)" ]
-}
-# it runs, or the kubelet has made a container for it since: whether that one stays up is asked of etcd
-begun() {
-  n=0
-  while [ "$n" -lt "$1" ]; do
-    if [ -n "$(pods)" ] || theirs | grep -qvxF "$was"; then return 0; fi
-    sleep 0.2
-    n=$((n + 1))
-  done
-  return 1
-}
-start_pod() {
-  was=$(theirs)
-  let_kubelet
-  # it looks every 20 s where it is not told; what has crashed again and again waits, up to 5 minutes, but not for a new kubelet
-  begun 80 || { systemctl restart kubelet; begun 100; } || { echo "the kubelet does not start etcd" >&2; exit 1; }
-}
+FR_KUBELET=kubelet-to-start FR_GRACE=30 FR_TAKE_OVER=6
+… pod-changes.sh
 answers
 find_it 1f
 t="$a"/etcd.fleetrecover-r1.yaml
@@ -125,7 +61,7 @@ it's $HOME; a b
 === let_start
 restart-policy: at most 120.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 89 lines are those of fence
+# the first 25 lines are those of fence
 if [ ! -e "$m"/etcd.yaml ]; then
   drop etcd
   sed -i '/^ *fleetrecover.role: joining$/s/joining/member/' "$a"/etcd.yaml
@@ -140,7 +76,7 @@ undo: -
 fence: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: mv /etc/kubernetes/manifests/etcd.yaml /etc/kubernetes/manifests.fleetrecover/etcd.yaml   (and where the kubelet does not end etcd then: systemctl stop kubelet; kill ITS-PROCESS; systemctl start kubelet)
 set -eu
-# the first 90 lines are those of fence
+# the first 26 lines are those of fence
 t="$a"/etcd.yaml
 mkdir -p "$a"
 if [ "${f%/*}" = "$a" ]; then n=${f##*/}; drop "${n%.yaml}"; fi
@@ -159,40 +95,21 @@ m=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/de
 m=${m:-/etc/kubernetes/manifests}
 m=${m%/}
 a=$m.fleetrecover
-
 pod_names() { sed -n "s/^  name: *[^a-z0-9]*\([a-z0-9.-]*\).*/\1/p" "$@" 2>/dev/null || true; }; label() { echo "$2" | sed -n "s/.*io.kubernetes.pod.$1\": *\"\([^\"]*\).*/\1/p" | head -n 1; }; member() { others=; if pod_names "$m"/* "$m.fleetrecover"/* | grep -qx etcd; then others=$(pod_names "$m"/*); fi; while read -r one; do said=$("$@" "$one" 2>/dev/null) || said=; case $(label uid "$said") in *-*) continue ;; esac; pod=$(label name "$said"); for other in $others; do case $pod in "$other"-*) [ "$other" = etcd ] || continue 2 ;; esac; done; echo "$one"; done; }
-if grep -qs "crio[.]sock" /var/lib/kubelet/config.yaml /var/lib/kubelet/kubeadm-flags.env || { ! command -v ctr && command -v crio; } >/dev/null; then
-  engine() { echo CRI-O; }
-  k() { crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s "$@"; }
-  answers() { k version >/dev/null; }
-  theirs() { k ps --all --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | member k inspect; }
-  pods() {
-    k ps --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | member k inspect | while read -r id; do
-      pid=$(k inspect --output go-template --template "{{.info.pid}}" "$id") || pid=
-      if [ -n "$pid" ] && [ -d "/proc/$pid" ]; then echo "$id $pid"; fi
-    done
-  }
-  has() { [ -n "$(k images --quiet "$1")" ]; }
-  ours() { if command -v podman >/dev/null; then podman ps --format '{{.Names}} {{.Pid}}' | sed '/ 0$/d'; fi; }
-  start_ours() { podman start "$1" >/dev/null; }
-  delete() { podman rm --force "$1"; }
-else
-  engine() { echo containerd; }
-  c() { ctr --namespace k8s.io "$@"; }
-  answers() { c tasks ls >/dev/null; }
-  theirs() { c containers ls -q 'labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system' | member c containers info; }
-  has() { [ -n "$(c images ls -q "name==$1")" ]; }
-  ours() { c tasks ls | while read -r id pid state _; do if [ "$state" = RUNNING ]; then echo "$id $pid"; fi; done; }
-  pods() {
-    of_kubelet=$(theirs)
-    ours | while read -r id pid; do if echo "$of_kubelet" | grep -qxF "$id"; then echo "$id $pid"; fi; done
-  }
-  start_ours() {
-    c tasks delete "$1" >/dev/null 2>&1 || true
-    c tasks start --detach --log-uri "file://$a/$1.log" "$1" >/dev/null
-  }
-  delete() { c tasks delete "$1"; c containers delete "$1"; }
-fi
+is_crio() {
+grep -qs "crio[.]sock" /var/lib/kubelet/config.yaml /var/lib/kubelet/kubeadm-flags.env || { ! command -v ctr && command -v crio; } >/dev/null
+}
+k() {
+crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s "$@"
+}
+pid_of() {
+k inspect --output go-template --template "{{.info.pid}}" "$1"
+}
+of_crio() {
+k ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | member k inspect
+}
+FR_CRIO=CRI-O FR_THEIRS='labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
+… pod-engine.sh
 kubelet() { systemctl is-active --quiet kubelet 2>/dev/null; }
 of() { { stat -c %i "$1"; cat "$1"; } | sha256sum | cut -c 1-32; }
 answers || exit 1
@@ -214,40 +131,21 @@ m=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/de
 m=${m:-/etc/kubernetes/manifests}
 m=${m%/}
 a=$m.fleetrecover
-
 pod_names() { sed -n "s/^  name: *[^a-z0-9]*\([a-z0-9.-]*\).*/\1/p" "$@" 2>/dev/null || true; }; label() { echo "$2" | sed -n "s/.*io.kubernetes.pod.$1\": *\"\([^\"]*\).*/\1/p" | head -n 1; }; member() { others=; if pod_names "$m"/* "$m.fleetrecover"/* | grep -qx etcd; then others=$(pod_names "$m"/*); fi; while read -r one; do said=$("$@" "$one" 2>/dev/null) || said=; case $(label uid "$said") in *-*) continue ;; esac; pod=$(label name "$said"); for other in $others; do case $pod in "$other"-*) [ "$other" = etcd ] || continue 2 ;; esac; done; echo "$one"; done; }
-if grep -qs "crio[.]sock" /var/lib/kubelet/config.yaml /var/lib/kubelet/kubeadm-flags.env || { ! command -v ctr && command -v crio; } >/dev/null; then
-  engine() { echo CRI-O; }
-  k() { crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s "$@"; }
-  answers() { k version >/dev/null; }
-  theirs() { k ps --all --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | member k inspect; }
-  pods() {
-    k ps --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | member k inspect | while read -r id; do
-      pid=$(k inspect --output go-template --template "{{.info.pid}}" "$id") || pid=
-      if [ -n "$pid" ] && [ -d "/proc/$pid" ]; then echo "$id $pid"; fi
-    done
-  }
-  has() { [ -n "$(k images --quiet "$1")" ]; }
-  ours() { if command -v podman >/dev/null; then podman ps --format '{{.Names}} {{.Pid}}' | sed '/ 0$/d'; fi; }
-  start_ours() { podman start "$1" >/dev/null; }
-  delete() { podman rm --force "$1"; }
-else
-  engine() { echo containerd; }
-  c() { ctr --namespace k8s.io "$@"; }
-  answers() { c tasks ls >/dev/null; }
-  theirs() { c containers ls -q 'labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system' | member c containers info; }
-  has() { [ -n "$(c images ls -q "name==$1")" ]; }
-  ours() { c tasks ls | while read -r id pid state _; do if [ "$state" = RUNNING ]; then echo "$id $pid"; fi; done; }
-  pods() {
-    of_kubelet=$(theirs)
-    ours | while read -r id pid; do if echo "$of_kubelet" | grep -qxF "$id"; then echo "$id $pid"; fi; done
-  }
-  start_ours() {
-    c tasks delete "$1" >/dev/null 2>&1 || true
-    c tasks start --detach --log-uri "file://$a/$1.log" "$1" >/dev/null
-  }
-  delete() { c tasks delete "$1"; c containers delete "$1"; }
-fi
+is_crio() {
+grep -qs "crio[.]sock" /var/lib/kubelet/config.yaml /var/lib/kubelet/kubeadm-flags.env || { ! command -v ctr && command -v crio; } >/dev/null
+}
+k() {
+crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s "$@"
+}
+pid_of() {
+k inspect --output go-template --template "{{.info.pid}}" "$1"
+}
+of_crio() {
+k ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | member k inspect
+}
+FR_CRIO=CRI-O FR_THEIRS='labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
+… pod-engine.sh
 kubelet() { systemctl is-active --quiet kubelet 2>/dev/null; }
 of() { { stat -c %i "$1"; cat "$1"; } | sha256sum | cut -c 1-32; }
 answers || exit 1
@@ -292,7 +190,7 @@ l="$a"/etcd.log
 start: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: mv /etc/kubernetes/manifests.fleetrecover/etcd.yaml… /etc/kubernetes/manifests/etcd.yaml; systemctl start kubelet
 set -eu
-# the first 90 lines are those of fence
+# the first 26 lines are those of fence
 t="$m"/etcd.yaml
 if [ "$f" != "$t" ]; then [ ! -e "$t" ] || exit 68; mv "$f" "$t"; sync; fi
 start_pod
@@ -302,7 +200,7 @@ undo: move the manifest out of the kubelet's directory again
 put-container-back: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: mv /etc/kubernetes/manifests.fleetrecover/etcd.yaml… /etc/kubernetes/manifests/etcd.yaml; systemctl stop kubelet
 set -eu
-# the first 89 lines are those of fence
+# the first 25 lines are those of fence
 if kubelet; then systemctl stop kubelet; fi
 find_it 1f
 t="$m"/etcd.yaml
@@ -323,7 +221,7 @@ done
 === record
 record-containers: at most 90.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 89 lines are those of fence
+# the first 25 lines are those of fence
 [ ! -s /d.keep/r1/containers.json ] || exit 0
 comma=; running=$(pods)
 state() { if [ -n "$running" ]; then echo running; elif kubelet; then echo restarting; else echo exited; fi; }
@@ -351,7 +249,7 @@ undo: nothing to undo
 remove-container: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: kill ITS-PROCESS; remove the container etcd-quarantine-r1
 set -eu
-# the first 89 lines are those of fence
+# the first 25 lines are those of fence
 for f in "$m"/etcd-quarantine-r1.yaml "$a"/etcd-quarantine-r1.yaml; do
   [ -e "$f" ] || continue
   grep -qF 'fleetrecover.run: r1' "$f" || exit 68
@@ -364,7 +262,7 @@ undo: the run created this container and can create it again
 === remove_kept
 remove-kept-container: at most 90.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 89 lines are those of fence
+# the first 25 lines are those of fence
 find_it 1f 2>/dev/null || exit 0
 [ "$f" = "$a"/etcd.fleetrecover-r1.yaml ] || exit 71
 rm -f "$f"
@@ -373,7 +271,7 @@ undo: cannot be undone
 === remove_trials
 trial-remove: at most 300.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 89 lines are those of fence
+# the first 25 lines are those of fence
 for f in "$a"/*.yaml; do
   if [ -e "$f" ] && grep -qF 'fleetrecover.run: trial-' "$f"; then
     n=${f##*/}; n=${n%.yaml}; drop "$n"; rm -f "$f" "$a/$n.log"
@@ -385,7 +283,7 @@ undo: only temporary copies are removed
 === restart
 restart: at most 120.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 89 lines are those of fence
+# the first 25 lines are those of fence
 if [ -e "$m"/etcd.yaml ]; then
   pods | while read -r _ pid; do end "$pid"; done
   start_pod
@@ -399,7 +297,7 @@ undo: -
 run q: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: ctr run …
 set -eu
-# the first 89 lines are those of fence
+# the first 25 lines are those of fence
 has etcd:1 || { echo 'the image etcd:1 is not on this node any more: crictl pull etcd:1' >&2; exit 1; }
 mkdir -p "$a"
 l="$a"/q.log
@@ -419,10 +317,56 @@ image-save: at most 3600.0 s, 17179869184 bytes, exit codes 0
 shown: ctr -n k8s.io images export - etcd:1   (with CRI-O: podman save etcd:1)
 if grep -qs "crio[.]sock" /var/lib/kubelet/config.yaml /var/lib/kubelet/kubeadm-flags.env || { ! command -v ctr && command -v crio; } >/dev/null; then podman save etcd:1; else ctr --namespace k8s.io images export - etcd:1; fi
 
+=== run_once
+if grep -qs "crio[.]sock" /var/lib/kubelet/config.yaml /var/lib/kubelet/kubeadm-flags.env || { ! command -v ctr && command -v crio; } >/dev/null; then podman run --replace --name fleetrecover-restore -e ETCDCTL_API=3 --rm --pull=never --network=none --security-opt=label=disable --user=0:0 -v /a:/b --entrypoint etcdutl etcd:1 'it'"'"'s $HOME; a b'; else { ctr --namespace k8s.io tasks delete --force fleetrecover-restore; ctr --namespace k8s.io containers delete fleetrecover-restore; } >/dev/null 2>&1 || true; ctr --namespace k8s.io run --rm --env ETCDCTL_API=3 --mount type=bind,src=/a,dst=/b,options=rbind:rw etcd:1 fleetrecover-restore etcdutl 'it'"'"'s $HOME; a b' </dev/null; fi
+
+=== placed
+neighbours: at most 20.0 s, 8388608 bytes, exit codes 0
+m=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || m=
+m=${m:-/etc/kubernetes/manifests}
+m=${m%/}
+a=$m.fleetrecover
+if systemctl is-active --quiet kubelet 2>/dev/null; then [ ! -f "$m"/kube-apiserver.yaml ] || echo kube-apiserver; [ ! -f "$m"/'it'"'"'s $HOME; a b.yaml' ] || echo 'it'"'"'s $HOME; a b'; :; fi
+
+=== note_dependents
+stop-neighbours: at most 60.0 s, 8388608 bytes, exit codes 0
+shown: record which of these static pods run; they are restarted later
+set -eu
+umask 077
+m=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || m=
+m=${m:-/etc/kubernetes/manifests}
+m=${m%/}
+a=$m.fleetrecover
+umask 077
+if systemctl is-active --quiet kubelet 2>/dev/null; then [ ! -f "$m"/kube-apiserver.yaml ] || echo kube-apiserver; [ ! -f "$m"/'it'"'"'s $HOME; a b.yaml' ] || echo 'it'"'"'s $HOME; a b'; :; fi >>/d.keep/r1/stopped
+sync -f /d.keep/r1 2>/dev/null || sync
+undo: -
+
+=== restart_dependents
+start-neighbours: at most 120.0 s, 8388608 bytes, exit codes 0
+shown: kill THEIR-PROCESSES   (of kube-apiserver, it's $HOME; a b); systemctl restart kubelet
+set -eu
+# the first 25 lines are those of fence
+static() { case $(label uid "$("$@")") in *-*) return 1 ;; esac; }
+for name in kube-apiserver 'it'"'"'s $HOME; a b'; do
+  if [ "$(engine)" = CRI-O ]; then
+    for id in $(k ps --quiet --label "io.kubernetes.container.name=$name"); do
+      if static k inspect "$id"; then pid=$(k inspect --output go-template --template "{{.info.pid}}" "$id"); [ "$pid" = 0 ] || end "$pid" & fi
+    done
+  else
+    for id in $(c containers ls -q "labels.\"io.kubernetes.container.name\"==$name"); do
+      if static c containers info "$id"; then end_ours "$id" & fi
+    done
+  fi
+done
+wait
+if kubelet; then systemctl restart kubelet; fi
+undo: -
+
 === start
 start: at most 120.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 89 lines are those of fence
+# the first 25 lines are those of fence
 if [ -e "$m"/etcd.yaml ]; then start_pod; exit 0; fi
 if ours | cut -d' ' -f1 | grep -qxF etcd; then exit 0; fi
 start_ours etcd
@@ -432,7 +376,7 @@ undo: -
 stop: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: kill ITS-PROCESS   (of the container etcd)
 set -eu
-# the first 89 lines are those of fence
+# the first 25 lines are those of fence
 [ ! -e "$m"/etcd.yaml ]
 end_ours etcd
 undo: -
@@ -452,9 +396,8 @@ fi
 
 === write_manifest
 run etcd: at most 120.0 s, 8388608 bytes, exit codes 0
-shown: the manifest
 set -eu
-# the first 89 lines are those of fence
+# the first 25 lines are those of fence
 mkdir -p "$a"
 t="$m"/etcd.yaml
 [ ! -e "$t" ] || exit 68

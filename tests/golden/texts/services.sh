@@ -3,8 +3,10 @@ restart-policy: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: systemctl enable etcd
 set -eu
 umask 077
-…
-…
+r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+… service-library.sh
+FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
+… service-changes.sh
 i=$(named etcd); u=${i%%+*}
 if [ "$i" != "$u" ]; then echo always >"$r/$i/policy"; fi
 lend "$i"
@@ -16,8 +18,10 @@ restart-policy: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: systemctl disable etcd
 set -eu
 umask 077
-…
-…
+r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+… service-library.sh
+FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
+… service-changes.sh
 i=$(named etcd); u=${i%%+*}
 if [ "$i" != "$u" ]; then echo no >"$r/$i/policy"; fi
 lend "$i"
@@ -29,8 +33,10 @@ start: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: systemctl start etcd
 set -eu
 umask 077
-…
-…
+r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+… service-library.sh
+FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
+… service-changes.sh
 i=$(named etcd)
 [ -n "$i" ] || { echo "there is no service etcd" >&2; exit 1; }
 u=${i%%+*}
@@ -42,8 +48,10 @@ stop: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: systemctl stop etcd
 set -eu
 umask 077
-…
-…
+r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+… service-library.sh
+FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
+… service-changes.sh
 i=$(named etcd)
 [ -n "$i" ] || { echo "there is no service etcd" >&2; exit 1; }
 u=${i%%+*}
@@ -55,8 +63,10 @@ restart: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: systemctl restart etcd
 set -eu
 umask 077
-…
-…
+r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+… service-library.sh
+FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
+… service-changes.sh
 i=$(named etcd)
 [ -n "$i" ] || { echo "there is no service etcd" >&2; exit 1; }
 u=${i%%+*}
@@ -69,8 +79,10 @@ fence: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: write /etc/systemd/system/etcd.service.d/60-fleetrecover-held.conf: AssertPathExists=…; systemctl daemon-reload; systemctl stop etcd.service
 set -eu
 umask 077
-…
-…
+r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+… service-library.sh
+FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
+… service-changes.sh
 i=etcd.service+1f u=etcd.service
 call "$i" etcd.kept
 case $(now "$u") in "$i"|"") hold "$u"; take_back "$u"; reload; halt "$u" ;; esac
@@ -81,8 +93,10 @@ run etcd-q: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: etcd …
 set -eu
 umask 077
-…
-…
+r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+… service-library.sh
+FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
+… service-changes.sh
 [ -z "$(named etcd-q)" ] || exit 68
 i=etcd-q.service+$(od -An -N4 -tx1 /dev/urandom | tr -d ' ')
 mkdir -p "$r/$i"
@@ -101,8 +115,10 @@ run etcd: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: etcd …
 set -eu
 umask 077
-…
-…
+r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+… service-library.sh
+FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
+… service-changes.sh
 [ -z "$(named etcd)" ] || exit 68
 i=etcd.service+$(od -An -N4 -tx1 /dev/urandom | tr -d ' ')
 mkdir -p "$r/$i"
@@ -119,82 +135,20 @@ undo: stop the service and remove its files
 
 === listing
 services: at most 40.0 s, 8388608 bytes, exit codes 0
-…
-
-packed() { base64 | tr -d '\n'; echo; }
-describe() {
-  systemctl show -p Id -p LoadState -p ActiveState -p SubState -p UnitFileState -p Type -p MainPID -p ExecStart -p Environment -p EnvironmentFiles -p User -p Group -p WorkingDirectory -p ExecMainStatus -p Result -p ExecMainStartTimestamp -p ExecMainExitTimestamp -p StateChangeTimestamp -- "$1" 2>/dev/null | grep -v '^$'
-  p=$(said "$1" MainPID)
-  program=$(said "$1" ExecStart | sed -n '1s/^{ path=\([^ ;]*\) .*/\1/p')
-  if inner "$1"; then
-    echo "distribution=$own"
-    echo "inner=${home:-/var/lib/rancher/$own/server/db/etcd}/config"
-    for q in $(left "$1"); do
-      tr '\000' '\n' <"/proc/$q/cmdline" | sed -n 's|^--config-file=\(.*\)/db/etcd/config$|running=\1|p'
-    done 2>/dev/null
-    find "/proc/${p:-0}/fd" -lname '*/server/db/etcd/member/snap/db' -exec readlink {} ';' 2>/dev/null |
-      sed 's|\(.*\)/db/etcd/member/snap/db$|running=\1|'
-    program=$(command -v etcd || echo /usr/local/bin/etcd)
-    echo "program=$program"
-    printf 'addresses='
-    ip -o addr show scope global | awk '{ sub("/.*", "", $4); printf "%s ", $4 } END { print "" }'
-  elif [ "${p:-0}" != 0 ]; then
-    printf 'cmdline='; packed 2>/dev/null <"/proc/$p/cmdline" || echo
-    printf 'environ='; packed 2>/dev/null <"/proc/$p/environ" || echo
-    exe=$(readlink "/proc/$p/exe" 2>/dev/null) && program=$exe && echo "exe=$exe"
-  fi
-  said "$1" EnvironmentFiles | sed 's/ (ignore_errors=[a-z]*)$//' | while read -r file; do
-    if [ -r "$file" ]; then printf 'file=%s ' "$file"; head -c 262144 "$file" | packed; fi
-  done
-  printf 'settings='
-  { said "$1" FragmentPath; said "$1" DropInPaths | tr ' ' '\n' | grep -v -e '-fleetrecover' -e '/50-fleetrecover'; } |
-    while read -r file; do if [ -r "$file" ]; then cat "$file"; echo; fi; done | head -c 65536 | packed
-  if [ "$(head -c 4 "$program" 2>/dev/null | tail -c 3)" = ELF ]; then
-    # a shell around it becomes etcd when it runs
-    case $program in */etcd) ;; *) program=$(command -v etcd || echo "$program") ;; esac
-    echo "program=$program"
-    echo "version=$(env -i "$program" --version 2>/dev/null | sed -n 's/^etcd Version: //p')"
-  fi
+r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+… service-library.sh
+FR_PROPERTIES=Id,LoadState,ActiveState,SubState,UnitFileState,Type,MainPID,ExecStart,Environment,EnvironmentFiles,User,Group,WorkingDirectory,ExecMainStatus,Result,ExecMainStartTimestamp,ExecMainExitTimestamp,StateChangeTimestamp
+… service-describe.sh
+distributions() {
+for o in k3s rke2; do if [ -d "/var/lib/rancher/$o/server/db/etcd" ]; then echo "$o"; fi; done
 }
-
-home=
-systemctl show -p Version >/dev/null || exit 1
-units=$( { echo etcd.service
-    for o in k3s rke2; do if [ -d "/var/lib/rancher/$o/server/db/etcd" ]; then echo "$o"; fi; done | sed -e 's/^rke2$/rke2-server/' -e 's/$/.service/'
-    systemctl list-unit-files --no-legend --no-pager --type=service '*etcd*'
-    systemctl list-units --all --plain --no-legend --no-pager --type=service '*etcd*'
-    # whatever it is called, by the control group of what runs
-    for p in $(pgrep -x etcd); do
-      sed -n 's/^[0-9]*:[a-z=]*:.*\/\([^/]*\.service\)$/\1/p' "/proc/$p/cgroup" 2>/dev/null || true
-    done
-  } 2>/dev/null | awk '{ print $1 }' | grep '^[A-Za-z0-9:_.\\@-]*\.service$' | grep -v '@\.service$' | sort -u |
-  head -n 100)
-# an alias is the same unit under another name
-units=$(for u in $units; do id=$(said "$u" Id); echo "${id:-$u}"; done | sort -u)
-meant=$(said etcd.service Id)
-for u in $units; do
-  there "$u" || continue
-  [ ! -e "$r/$u/gone" ] && [ ! -e "$r/$u/made" ] || continue
-  case $u in *-fleetrecover-*) continue ;; esac
-  [ ! -f "$v/$u" ] || ! grep -q '^# fleetrecover ' "$v/$u" || continue
-  echo "instance=$u"
-  printf 'name=%s\nstatus=%s\npolicy=%s\n' "$(name "$u")" "$(status "$u")" "$(policy "$u")"
-  if [ "$u" = "$meant" ] && [ "$u" != etcd.service ]; then echo alias=etcd; fi
-  describe "$u"
-done
-for d in "$r"/*+*; do
-  [ -f "$d/definition" ] || continue
-  i=${d##*/}
-  echo "instance=$i"
-  printf 'name=%s\nstatus=%s\npolicy=%s\n' "$(name "$i")" "$(status "$i")" "$(policy "$i")"
-  printf 'created=%s\ndefinition=%s\n' "$(cat "$d/created")" "$(base64 <"$d/definition" | tr -d '\n')"
-  systemctl show -p ExecMainStatus -p ExecMainStartTimestamp -p ExecMainExitTimestamp -- "${i%%+*}" 2>/dev/null | grep -v '^$'
-done
-true
+wanted=etcd
+… service-listing.sh
 
 === logs
 service-logs: at most 20.0 s, 8388608 bytes, exit codes 0
-…
+r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+… service-library.sh
 
 i=$(named etcd)
 [ -n "$i" ] || exit 0
@@ -202,7 +156,8 @@ journalctl --no-pager --quiet --output=cat --lines=5 --unit="${i%%+*}" 2>&1 || t
 
 === neighbours
 neighbours: at most 40.0 s, 8388608 bytes, exit codes 0
-…
+r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+… service-library.sh
 
 for n in kube-apiserver x; do
   u=$n.service
@@ -230,45 +185,14 @@ record-containers: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: write down what etcd.service, etcd.service+1f was to /d.keep/r1/containers.json
 set -eu
 umask 077
-…
-…
+r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+… service-library.sh
+FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
+… service-changes.sh
 [ ! -s /d.keep/r1/containers.json ] || exit 0
 home=/d
-packed() { base64 | tr -d '\n'; echo; }
-describe() {
-  systemctl show -p Id -p LoadState -p ActiveState -p SubState -p UnitFileState -p Type -p MainPID -p ExecStart -p Environment -p EnvironmentFiles -p User -p Group -p WorkingDirectory -p ExecMainStatus -p Result -p ExecMainStartTimestamp -p ExecMainExitTimestamp -p StateChangeTimestamp -- "$1" 2>/dev/null | grep -v '^$'
-  p=$(said "$1" MainPID)
-  program=$(said "$1" ExecStart | sed -n '1s/^{ path=\([^ ;]*\) .*/\1/p')
-  if inner "$1"; then
-    echo "distribution=$own"
-    echo "inner=${home:-/var/lib/rancher/$own/server/db/etcd}/config"
-    for q in $(left "$1"); do
-      tr '\000' '\n' <"/proc/$q/cmdline" | sed -n 's|^--config-file=\(.*\)/db/etcd/config$|running=\1|p'
-    done 2>/dev/null
-    find "/proc/${p:-0}/fd" -lname '*/server/db/etcd/member/snap/db' -exec readlink {} ';' 2>/dev/null |
-      sed 's|\(.*\)/db/etcd/member/snap/db$|running=\1|'
-    program=$(command -v etcd || echo /usr/local/bin/etcd)
-    echo "program=$program"
-    printf 'addresses='
-    ip -o addr show scope global | awk '{ sub("/.*", "", $4); printf "%s ", $4 } END { print "" }'
-  elif [ "${p:-0}" != 0 ]; then
-    printf 'cmdline='; packed 2>/dev/null <"/proc/$p/cmdline" || echo
-    printf 'environ='; packed 2>/dev/null <"/proc/$p/environ" || echo
-    exe=$(readlink "/proc/$p/exe" 2>/dev/null) && program=$exe && echo "exe=$exe"
-  fi
-  said "$1" EnvironmentFiles | sed 's/ (ignore_errors=[a-z]*)$//' | while read -r file; do
-    if [ -r "$file" ]; then printf 'file=%s ' "$file"; head -c 262144 "$file" | packed; fi
-  done
-  printf 'settings='
-  { said "$1" FragmentPath; said "$1" DropInPaths | tr ' ' '\n' | grep -v -e '-fleetrecover' -e '/50-fleetrecover'; } |
-    while read -r file; do if [ -r "$file" ]; then cat "$file"; echo; fi; done | head -c 65536 | packed
-  if [ "$(head -c 4 "$program" 2>/dev/null | tail -c 3)" = ELF ]; then
-    # a shell around it becomes etcd when it runs
-    case $program in */etcd) ;; *) program=$(command -v etcd || echo "$program") ;; esac
-    echo "program=$program"
-    echo "version=$(env -i "$program" --version 2>/dev/null | sed -n 's/^etcd Version: //p')"
-  fi
-}
+FR_PROPERTIES=Id,LoadState,ActiveState,SubState,UnitFileState,Type,MainPID,ExecStart,Environment,EnvironmentFiles,User,Group,WorkingDirectory,ExecMainStatus,Result,ExecMainStartTimestamp,ExecMainExitTimestamp,StateChangeTimestamp
+… service-describe.sh
 about() { (set +e; if [ -f "$r/$1/definition" ]; then printf definition=; packed <"$r/$1/definition"; else describe "$1"; fi) | packed | tr -d '\n'; }
 { c=; printf '['; for i in etcd.service etcd.service+1f; do
   printf '%s{"Id":"%s","Name":"/%s","State":{"Status":"%s"},"HostConfig":{"RestartPolicy":{"Name":"%s"}},"Config":{"Hostname":"%s"},"Service":"%s"}' "$c" "$i" "$(name "$i")" "$(status "$i")" "$(policy "$i")" "$(uname -n)" "$(about "$i")"; c=,
@@ -283,8 +207,10 @@ remove-container: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: systemctl stop etcd-q; remove what run r1 has written for it
 set -eu
 umask 077
-…
-…
+r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+… service-library.sh
+FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
+… service-changes.sh
 i=$(named etcd-q)
 [ -n "$i" ] || exit 0
 [ "$(cat "$r/$i/run" 2>/dev/null)" = r1 ] || exit 68
@@ -296,8 +222,10 @@ remove-kept-container: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: forget etcd.kept: etcd.service+1f stays held
 set -eu
 umask 077
-…
-…
+r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+… service-library.sh
+FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
+… service-changes.sh
 i=etcd.service+1f
 [ -e "$r/$i/name" ] && [ "$(cat "$r/$i/name")" = etcd.kept ] || exit 0
 ! runs "$i" || exit 71
@@ -308,8 +236,10 @@ undo: -
 trial-remove: at most 300.0 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
-…
-…
+r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+… service-library.sh
+FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
+… service-changes.sh
 for d in "$r"/*+*; do
   case $(cat "$d/run" 2>/dev/null) in trial-*) drop "${d##*/}" ;; esac
 done
@@ -321,8 +251,10 @@ give-name-back: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: note that etcd.service is etcd again, was etcd.kept
 set -eu
 umask 077
-…
-…
+r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+… service-library.sh
+FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
+… service-changes.sh
 call etcd.service etcd
 undo: it is etcd.kept again
 
@@ -330,8 +262,10 @@ undo: it is etcd.kept again
 start-neighbours: at most 90.0 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
-…
-…
+r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+… service-library.sh
+FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
+… service-changes.sh
 systemctl start -- kube-apiserver.service
 systemctl start -- x.service
 undo: they are stopped again
@@ -341,8 +275,10 @@ start: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: rm /etc/systemd/system/etcd.service.d/60-fleetrecover-held.conf; systemctl daemon-reload; systemctl start etcd.service
 set -eu
 umask 077
-…
-…
+r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+… service-library.sh
+FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
+… service-changes.sh
 i=etcd.service+1f
 call "$i" etcd
 if [ "$(now "${i%%+*}")" != "$i" ]; then lend "$i"; fi
@@ -354,8 +290,10 @@ put-container-back: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: rm /etc/systemd/system/etcd.service.d/60-fleetrecover-held.conf; systemctl daemon-reload
 set -eu
 umask 077
-…
-…
+r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+… service-library.sh
+FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
+… service-changes.sh
 i=etcd.service+1f
 call "$i" etcd
 if [ "$(now "${i%%+*}")" != "$i" ]; then lend "$i"; fi
@@ -364,7 +302,8 @@ undo: stop and fence the service again
 
 === state
 service-state: at most 30.0 s, 8388608 bytes, exit codes 0
-…
+r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+… service-library.sh
 
 i=$(named etcd)
 [ -n "$i" ] || exit 0
@@ -375,8 +314,10 @@ stop-neighbours: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: systemctl stop kube-apiserver x, those that run
 set -eu
 umask 077
-…
-…
+r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+… service-library.sh
+FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
+… service-changes.sh
 touch /d.keep/r1/stopped
 for n in kube-apiserver x; do
   case $(said "$n.service" ActiveState) in active|reloading|activating) ;; *) continue ;; esac
@@ -387,15 +328,13 @@ undo: systemctl start kube-apiserver x
 
 === version
 systemd-version: at most 20.0 s, 8388608 bytes, exit codes 0
-…
+r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+… service-library.sh
 
 command -v systemctl >/dev/null 2>&1 || { echo 'systemctl: not found' >&2; exit 1; }
 PATH=$PATH:/usr/local/bin:/usr/bin:/opt/bin:/usr/local/sbin:/usr/sbin
 if command -v etcd >/dev/null 2>&1; then
   command -v etcdctl >/dev/null 2>&1 || { echo 'etcdctl: not found on this host' >&2; exit 127; }
-elif [ -n "$(for o in k3s rke2; do if [ -d "/var/lib/rancher/$o/server/db/etcd" ]; then echo "$o"; fi; done)" ]; then
-  echo 'etcd and etcdctl: not found on this host, and k3s and RKE2 have theirs inside' >&2
-  exit 127
 fi
 v=$(systemctl show -p Version) || exit 1
 printf '%s\n' "$v" | sed 's/^Version=//'

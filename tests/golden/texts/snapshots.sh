@@ -126,6 +126,10 @@ sha() { if command -v openssl >/dev/null 2>&1; then openssl dgst -sha256 -r; els
 sha < /f
 printf ''; echo
 
+=== operating_system
+operating-system: at most 20.0 s, 8388608 bytes, exit codes 0
+sed -n 's/^PRETTY_NAME=//p' /etc/os-release 2>/dev/null || true
+
 === digest no checksum
 snapshot-digest: at most 61.048576 s, 8388608 bytes, exit codes 0
 sha() { if command -v openssl >/dev/null 2>&1; then openssl dgst -sha256 -r; else sha256sum; fi | cut -d' ' -f1; }
@@ -143,207 +147,33 @@ stat -L -c %s /f 2>/dev/null || echo 0
 
 === schedule_script
 #!/bin/sh
-# Written by fleetrecover; changes are lost. Takes a snapshot of this node's etcd and keeps the newest ones.
-# What it never does: remove a snapshot unless a new one has just been written and checked and the cluster has quorum;
-# remove a snapshot that it did not write itself; remove the one that it has just written, whatever the clock did; remove
-# any while the cluster has fewer revisions than were saved before: it was wiped, and these are what is left of it.
-umask 077
-cli=docker; container=etcd; every=3600; keep=6; for=86400
-dir=/opt/rke/etcd-snapshots; home=/opt/rke/fleetrecover; inside=/in/x; onhost=/d/x; prefix=fleetrecover-r_
-state=$home/state; lock=$home/lock
-LC_ALL=C; export LC_ALL
-export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/opt/bin
-sha() { if command -v openssl >/dev/null 2>&1; then openssl dgst -sha256 -r; else sha256sum; fi | cut -d' ' -f1; }
-born() { sed -e 's/.*) //' "/proc/$1/stat" 2>/dev/null | cut -d' ' -f20; }
-value() { sed -n "s/^$1=//p" "$state" 2>/dev/null | head -n 1; }
-ctl() { "$cli" exec -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_API=3 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem "$container" etcdctl "$@"; }
-
-note() { # outcome, message: what `fleetrecover snapshot status` shows
-  good=$(value good); name=$(value name); count=$(value failures); failures=$((${count:-0} + 1)); most=$(value most)
-  if [ "$1" = saved ]; then
-    good=$now; name=$file; failures=0
-    if [ "${revision:-0}" -gt "${most:-0}" ]; then most=$revision; fi
-  fi
-  printf 'last=%s\noutcome=%s\nmessage=%s\ngood=%s\nname=%s\nfailures=%s\nrevision=%s\nmost=%s\n' \
-    "$now" "$1" "$2" "$good" "$name" "$failures" "$revision" "$most" > "$state.new" && mv "$state.new" "$state"
+# Written by fleetrecover; changes are lost.
+ctl() {
+"$cli" exec -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_API=3 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem "$container" etcdctl "$@"
 }
-fail() { note failed "$1"; echo "fleetrecover snapshot: $1; nothing was removed" >&2; exit 1; }
-
-whole() { # the last 32 bytes are the SHA-256 of all before
-  size=$(stat -c %s "$1") || return 1
-  [ "$((size % 512))" -eq 32 ] || return 1
-  [ "$(head -c $((size - 32)) "$1" | sha)" = "$(tail -c 32 "$1" | od -An -v -tx1 | tr -d ' \n')" ]
+etcd_image() {
+"$cli" inspect --type container -f "{{.Config.Image}}" "$container"
 }
-
-once() {
-  now=$(date +%s)
-  last=$(value last)
-  if [ "$1" = due ] && [ -n "$last" ] && [ $((now - last)) -lt "$every" ] && [ "$last" -le "$now" ]; then exit 0; fi
-  if ! mkdir "$lock" 2>/dev/null; then
-    other=$(cat "$lock/pid" 2>/dev/null)
-    if [ -n "$other" ] && [ "$(born "${other%%-*}")" = "${other##*-}" ]; then exit 0; fi
-    rm -rf "$lock"; mkdir "$lock" 2>/dev/null || exit 0
-  fi
-  echo "$$-$(born $$)" > "$lock/pid"
-  trap 'rm -rf "$lock"; rm -f "$onhost" "$onhost.part" "$dir/.$prefix.part"' EXIT
-  file=$prefix$(date -u +%Y-%m-%dT%H:%M:%SZ)
-  tries=0
-  while [ -e "$dir/$file" ]; do # an older one has that name: a clock that went back has come to that second again
-    tries=$((tries + 1)); [ "$tries" -le 5 ] || fail "there is a snapshot called $file already: the clock is not advancing"
-    sleep 1; file=$prefix$(date -u +%Y-%m-%dT%H:%M:%SZ)
-  done
-  ctl --command-timeout=10s get health --keys-only -w fields >"$home/told" 2>"$home/said" \
-    || grep -q 'permission denied' "$home/said" || fail "no quorum: $(tail -c 200 "$home/said" | tr '\n' ' ')"
-  revision=$(sed -n 's/^"Revision" : \([0-9]*\)$/\1/p' "$home/told") # none where etcd asks who we are
-  size=$(stat -c %s "${onhost%/*}/member/snap/db" 2>/dev/null || echo 0)
-  for d in "$dir" "${onhost%/*}"; do
-    free=$(df -Pk "$d" | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9]+$/ && $(i+1) ~ /^[0-9]+$/ && $(i+2) ~ /^-?[0-9]+$/ && $(i+3) ~ /^([0-9]+%|-)$/) { print ($(i+2) < 0 ? 0 : $(i+2)); exit } }')
-    [ "${free:-0}" -gt $((size / 512 + 4096)) ] || fail "only $free KiB free in $d"
-  done
-  ctl snapshot save "$inside" >/dev/null 2>"$home/said" || fail "etcdctl: $(tail -c 200 "$home/said" | tr '\n' ' ')"
-  whole "$onhost" || fail "what etcdctl wrote has a wrong checksum"
-  mv "$onhost" "$dir/.$prefix.part" && chmod 600 "$dir/.$prefix.part" || fail "cannot write to $dir"
-  sync
-  whole "$dir/.$prefix.part" || fail "it did not read back as it was written"
-  if [ -s "$home/members.json" ]; then # the image is read now: it may have been upgraded since the schedule was installed
-    image=$("$cli" inspect --type container -f "{{.Config.Image}}" "$container" 2>/dev/null) || image=
-    { printf '{"image":"%s",' "$image"; tail -c +2 "$home/members.json"; } > "$dir/.$file.members.json" \
-      || { rm -f "$dir/.$file.members.json"; fail "cannot write to $dir"; }
-  fi
-  mv "$dir/.$prefix.part" "$dir/$file" || fail "cannot write to $dir"
-  sync
-  note saved "$(stat -c %s "$dir/$file") bytes"
-  if [ -z "$revision" ] || [ "$revision" -ge "${most:-0}" ]; then prune; fi
+free_kib() {
+df -Pk "$1" | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9]+$/ && $(i+1) ~ /^[0-9]+$/ && $(i+2) ~ /^-?[0-9]+$/ && $(i+3) ~ /^([0-9]+%|-)$/) { print ($(i+2) < 0 ? 0 : $(i+2)); exit } }'
 }
-
-others() { # ours but for the new one, the newest first; a name or a time that is yet to come was given by a wrong clock: oldest
-  ls -1 "$dir" | grep -E "^${prefix}[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:]{8}Z\$" | while read -r f; do
-    [ "$f" != "$file" ] || continue
-    at=$(stat -c %Y "$dir/$f" 2>/dev/null) || continue
-    rank=1
-    if [ "$at" -gt "$((now + 1))" ] || [ "$(printf '%s\n%s\n' "$f" "$file" | sort | tail -n 1)" = "$f" ]; then rank=0; fi
-    echo "$rank $f $at"
-  done | sort -r
-}
-
-prune() { # only ever after a good one, which counts as the first
-  n=1
-  # after a jump of the clock no age means anything: then only the number counts, until the next time
-  if [ -n "$last" ] && { [ "$last" -gt "$now" ] || [ "$((now - last))" -gt "$((for + every))" ]; }; then for=0; fi
-  others | while read -r rank f at; do
-    n=$((n + 1))
-    age=$((now - at))
-    if [ "$n" -gt "$keep" ] || { [ "$for" -gt 0 ] && [ "$age" -gt "$for" ]; }; then rm -f -- "$dir/$f" "$dir/.$f.members.json"; fi
-  done
-}
-
-case "${1:-now}" in
-  due) once due ;;
-  loop) while :; do sh "$0" due; sleep 60; done ;;
-  *) once now ;;
-esac
+cli=docker container=etcd every=3600 keep=6 max_age=86400 dir=/opt/rke/etcd-snapshots home=/opt/rke/fleetrecover inside=/in/x onhost=/d/x prefix=fleetrecover-r_ sidecar=.members.json step=10000000 tick=60
+… schedule.sh
 
 === schedule_script plain
 #!/bin/sh
-# Written by fleetrecover; changes are lost. Takes a snapshot of this node's etcd and keeps the newest ones.
-# What it never does: remove a snapshot unless a new one has just been written and checked and the cluster has quorum;
-# remove a snapshot that it did not write itself; remove the one that it has just written, whatever the clock did; remove
-# any while the cluster has fewer revisions than were saved before: it was wiped, and these are what is left of it.
-umask 077
-cli=podman; container=etcd-1; every=60; keep=1; for=0
-dir=/opt/rke/etcd-snapshots; home=/opt/rke/fleetrecover; inside=/in/x; onhost=/d/x; prefix=fleetrecover-r_
-state=$home/state; lock=$home/lock
-LC_ALL=C; export LC_ALL
-export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/opt/bin
-sha() { if command -v openssl >/dev/null 2>&1; then openssl dgst -sha256 -r; else sha256sum; fi | cut -d' ' -f1; }
-born() { sed -e 's/.*) //' "/proc/$1/stat" 2>/dev/null | cut -d' ' -f20; }
-value() { sed -n "s/^$1=//p" "$state" 2>/dev/null | head -n 1; }
-ctl() { "$cli" exec -e ETCDCTL_ENDPOINTS=http://127.0.0.1:2379 -e ETCDCTL_API=3 -e ETCDCTL_CACERT= -e ETCDCTL_CERT= -e ETCDCTL_KEY= "$container" etcdctl "$@"; }
-
-note() { # outcome, message: what `fleetrecover snapshot status` shows
-  good=$(value good); name=$(value name); count=$(value failures); failures=$((${count:-0} + 1)); most=$(value most)
-  if [ "$1" = saved ]; then
-    good=$now; name=$file; failures=0
-    if [ "${revision:-0}" -gt "${most:-0}" ]; then most=$revision; fi
-  fi
-  printf 'last=%s\noutcome=%s\nmessage=%s\ngood=%s\nname=%s\nfailures=%s\nrevision=%s\nmost=%s\n' \
-    "$now" "$1" "$2" "$good" "$name" "$failures" "$revision" "$most" > "$state.new" && mv "$state.new" "$state"
+# Written by fleetrecover; changes are lost.
+ctl() {
+"$cli" exec -e ETCDCTL_ENDPOINTS=http://127.0.0.1:2379 -e ETCDCTL_API=3 -e ETCDCTL_CACERT= -e ETCDCTL_CERT= -e ETCDCTL_KEY= "$container" etcdctl "$@"
 }
-fail() { note failed "$1"; echo "fleetrecover snapshot: $1; nothing was removed" >&2; exit 1; }
-
-whole() { # the last 32 bytes are the SHA-256 of all before
-  size=$(stat -c %s "$1") || return 1
-  [ "$((size % 512))" -eq 32 ] || return 1
-  [ "$(head -c $((size - 32)) "$1" | sha)" = "$(tail -c 32 "$1" | od -An -v -tx1 | tr -d ' \n')" ]
+etcd_image() {
+"$cli" inspect --type container -f "{{.Config.Image}}" "$container"
 }
-
-once() {
-  now=$(date +%s)
-  last=$(value last)
-  if [ "$1" = due ] && [ -n "$last" ] && [ $((now - last)) -lt "$every" ] && [ "$last" -le "$now" ]; then exit 0; fi
-  if ! mkdir "$lock" 2>/dev/null; then
-    other=$(cat "$lock/pid" 2>/dev/null)
-    if [ -n "$other" ] && [ "$(born "${other%%-*}")" = "${other##*-}" ]; then exit 0; fi
-    rm -rf "$lock"; mkdir "$lock" 2>/dev/null || exit 0
-  fi
-  echo "$$-$(born $$)" > "$lock/pid"
-  trap 'rm -rf "$lock"; rm -f "$onhost" "$onhost.part" "$dir/.$prefix.part"' EXIT
-  file=$prefix$(date -u +%Y-%m-%dT%H:%M:%SZ)
-  tries=0
-  while [ -e "$dir/$file" ]; do # an older one has that name: a clock that went back has come to that second again
-    tries=$((tries + 1)); [ "$tries" -le 5 ] || fail "there is a snapshot called $file already: the clock is not advancing"
-    sleep 1; file=$prefix$(date -u +%Y-%m-%dT%H:%M:%SZ)
-  done
-  ctl --command-timeout=10s get health --keys-only -w fields >"$home/told" 2>"$home/said" \
-    || grep -q 'permission denied' "$home/said" || fail "no quorum: $(tail -c 200 "$home/said" | tr '\n' ' ')"
-  revision=$(sed -n 's/^"Revision" : \([0-9]*\)$/\1/p' "$home/told") # none where etcd asks who we are
-  size=$(stat -c %s "${onhost%/*}/member/snap/db" 2>/dev/null || echo 0)
-  for d in "$dir" "${onhost%/*}"; do
-    free=$(df -Pk "$d" | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9]+$/ && $(i+1) ~ /^[0-9]+$/ && $(i+2) ~ /^-?[0-9]+$/ && $(i+3) ~ /^([0-9]+%|-)$/) { print ($(i+2) < 0 ? 0 : $(i+2)); exit } }')
-    [ "${free:-0}" -gt $((size / 512 + 4096)) ] || fail "only $free KiB free in $d"
-  done
-  ctl snapshot save "$inside" >/dev/null 2>"$home/said" || fail "etcdctl: $(tail -c 200 "$home/said" | tr '\n' ' ')"
-  whole "$onhost" || fail "what etcdctl wrote has a wrong checksum"
-  mv "$onhost" "$dir/.$prefix.part" && chmod 600 "$dir/.$prefix.part" || fail "cannot write to $dir"
-  sync
-  whole "$dir/.$prefix.part" || fail "it did not read back as it was written"
-  if [ -s "$home/members.json" ]; then # the image is read now: it may have been upgraded since the schedule was installed
-    image=$("$cli" inspect --type container -f "{{.Config.Image}}" "$container" 2>/dev/null) || image=
-    { printf '{"image":"%s",' "$image"; tail -c +2 "$home/members.json"; } > "$dir/.$file.members.json" \
-      || { rm -f "$dir/.$file.members.json"; fail "cannot write to $dir"; }
-  fi
-  mv "$dir/.$prefix.part" "$dir/$file" || fail "cannot write to $dir"
-  sync
-  note saved "$(stat -c %s "$dir/$file") bytes"
-  if [ -z "$revision" ] || [ "$revision" -ge "${most:-0}" ]; then prune; fi
+free_kib() {
+df -Pk "$1" | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9]+$/ && $(i+1) ~ /^[0-9]+$/ && $(i+2) ~ /^-?[0-9]+$/ && $(i+3) ~ /^([0-9]+%|-)$/) { print ($(i+2) < 0 ? 0 : $(i+2)); exit } }'
 }
-
-others() { # ours but for the new one, the newest first; a name or a time that is yet to come was given by a wrong clock: oldest
-  ls -1 "$dir" | grep -E "^${prefix}[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:]{8}Z\$" | while read -r f; do
-    [ "$f" != "$file" ] || continue
-    at=$(stat -c %Y "$dir/$f" 2>/dev/null) || continue
-    rank=1
-    if [ "$at" -gt "$((now + 1))" ] || [ "$(printf '%s\n%s\n' "$f" "$file" | sort | tail -n 1)" = "$f" ]; then rank=0; fi
-    echo "$rank $f $at"
-  done | sort -r
-}
-
-prune() { # only ever after a good one, which counts as the first
-  n=1
-  # after a jump of the clock no age means anything: then only the number counts, until the next time
-  if [ -n "$last" ] && { [ "$last" -gt "$now" ] || [ "$((now - last))" -gt "$((for + every))" ]; }; then for=0; fi
-  others | while read -r rank f at; do
-    n=$((n + 1))
-    age=$((now - at))
-    if [ "$n" -gt "$keep" ] || { [ "$for" -gt 0 ] && [ "$age" -gt "$for" ]; }; then rm -f -- "$dir/$f" "$dir/.$f.members.json"; fi
-  done
-}
-
-case "${1:-now}" in
-  due) once due ;;
-  loop) while :; do sh "$0" due; sleep 60; done ;;
-  *) once now ;;
-esac
+cli=podman container=etcd-1 every=60 keep=1 max_age=0 dir=/opt/rke/etcd-snapshots home=/opt/rke/fleetrecover inside=/in/x onhost=/d/x prefix=fleetrecover-r_ sidecar=.members.json step=10000000 tick=60
+… schedule.sh
 
 === install_schedule systemd
 install-schedule: at most 60.0 s, 8388608 bytes, exit codes 0
@@ -355,7 +185,7 @@ chmod 700 /opt/rke/fleetrecover
 if [ -e "$t" ] || [ -L "$t" ]; then rm -f "$t"; fi
 { printf '\145\143\150\157\012'; } >"$t" && chmod 0700 "$t" && { sync "$t" 2>/dev/null || sync; } && mv -f "$t" /opt/rke/fleetrecover/snapshot.sh && trap - EXIT && { sync /opt/rke/fleetrecover 2>/dev/null || sync; })
 rm -f /opt/rke/fleetrecover/login
-if [ -f /opt/rke/fleetrecover/state ]; then sed -i /^most=/d /opt/rke/fleetrecover/state; fi
+[ ! -f /opt/rke/fleetrecover/state ] || sed -i '/^most=/d;/^unbumped=/d' /opt/rke/fleetrecover/state
 if [ -e /etc/systemd/system/fleetrecover-snapshot.timer ]; then systemctl disable --now fleetrecover-snapshot.timer >/dev/null 2>&1 || true;
   rm -f /etc/systemd/system/fleetrecover-snapshot.timer /etc/systemd/system/fleetrecover-snapshot.service; systemctl daemon-reload || true; fi
 rm -f /etc/cron.d/fleetrecover-snapshot
@@ -396,7 +226,7 @@ chmod 700 /opt/rke/fleetrecover
 if [ -e "$t" ] || [ -L "$t" ]; then rm -f "$t"; fi
 { printf '\145\143\150\157\012'; } >"$t" && chmod 0700 "$t" && { sync "$t" 2>/dev/null || sync; } && mv -f "$t" /opt/rke/fleetrecover/snapshot.sh && trap - EXIT && { sync /opt/rke/fleetrecover 2>/dev/null || sync; })
 rm -f /opt/rke/fleetrecover/login
-if [ -f /opt/rke/fleetrecover/state ]; then sed -i /^most=/d /opt/rke/fleetrecover/state; fi
+[ ! -f /opt/rke/fleetrecover/state ] || sed -i '/^most=/d;/^unbumped=/d' /opt/rke/fleetrecover/state
 if [ -e /etc/systemd/system/fleetrecover-snapshot.timer ]; then systemctl disable --now fleetrecover-snapshot.timer >/dev/null 2>&1 || true;
   rm -f /etc/systemd/system/fleetrecover-snapshot.timer /etc/systemd/system/fleetrecover-snapshot.service; systemctl daemon-reload || true; fi
 rm -f /etc/cron.d/fleetrecover-snapshot
@@ -422,31 +252,15 @@ for f in /fast/wal/*.wal snap/db; do [ -f "$f" ] && stat -c %Y "$f"; done | sort
 
 === listing
 snapshot-listing: at most 40.0 s, 8388608 bytes, exit codes 0
-p=/opt/rke/etcd-snapshots
-r=$(readlink -f "$p" 2>/dev/null) || r=$p
-[ -n "$r" ] || r=$p
-echo "real=$r"
-[ "$r" = "$p" ] || echo symlink=1
-near=$r
-while [ ! -d "$near" ]; do near=$(dirname "$near"); done
-echo "free=$(df -Pk "$near" | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9]+$/ && $(i+1) ~ /^[0-9]+$/ && $(i+2) ~ /^-?[0-9]+$/ && $(i+3) ~ /^([0-9]+%|-)$/) { print ($(i+2) < 0 ? 0 : $(i+2)); exit } }')"
+login_facts() {
 printf 'who=%s (uid %s)\n' "$(id -un 2>/dev/null)" "$(id -u)"
 echo "no-engine=${FLEETRECOVER_NO_ENGINE:-}"
-
-# what may not be looked into is not what is not there
-if [ ! -x "$near" ] || { [ "$near" = "$r" ] && [ ! -r "$r" ]; }; then echo "forbidden=$near"; fi
-[ -w "$near" ] || echo "unwritable=$near"
-[ -d "$r" ] || exit 0
-echo exists=1
-n=0
-for f in "$r"/*; do
-  [ -f "$f" ] || continue
-  n=$((n + 1)); [ "$n" -le 2000 ] || { echo "more=1"; break; }
-  name=$(printf '%s' "${f##*/}" | od -An -v -tx1 | tr -d ' \n')
-  head=$(head -c 128 "$f" 2>/dev/null | od -An -v -tx1 | tr -d ' \n')
-  ok=1; [ -r "$f" ] || ok=0
-  stat -L -c "file=$name %s %Y $ok $head" "$f" || true
-done
+}
+free_kib() {
+df -Pk "$1" | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9]+$/ && $(i+1) ~ /^[0-9]+$/ && $(i+2) ~ /^-?[0-9]+$/ && $(i+3) ~ /^([0-9]+%|-)$/) { print ($(i+2) < 0 ? 0 : $(i+2)); exit } }'
+}
+p=/opt/rke/etcd-snapshots FR_MOST=2000
+… snapshot-listing.sh
 
 === neighbours
 neighbours: at most 40.0 s, 8388608 bytes, exit codes 0
@@ -567,7 +381,7 @@ undo: the file is removed
 schedule-status: at most 20.0 s, 8388608 bytes, exit codes 0
 date +clock=%s
 s=/opt/rke/fleetrecover/snapshot.sh
-[ -f "$s" ] && { echo installed=1; sed -n 's/^cli=.*every=\([0-9]*\); keep=\([0-9]*\); for=\([0-9]*\).*/every=\1\nkeep=\2\nfor=\3/p' "$s"; }
+[ -f "$s" ] && { echo installed=1; sed -n 's/^cli=.* every=\([0-9]*\);* keep=\([0-9]*\);* [a-z_]*=\([0-9]*\).*/every=\1\nkeep=\2\nfor=\3/p' "$s"; }
 [ -e /etc/systemd/system/fleetrecover-snapshot.timer ] && systemctl is-active fleetrecover-snapshot.timer >/dev/null 2>&1 && echo means=systemd
 [ -e /etc/cron.d/fleetrecover-snapshot ] && echo means=cron
 other=$(cat /opt/rke/fleetrecover/loop.pid 2>/dev/null)
