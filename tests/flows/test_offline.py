@@ -324,6 +324,12 @@ def test_a_survey_of_the_first_format_gets_the_plan_of_the_release_that_saved_it
     assert plan(current).method.name == "reseed" and offline.EARLIER_RELEASE not in plan(current).notes
 
 
+def test_a_survey_of_the_fourth_format_says_why_etcd_exited() -> None:
+    saved = offline.read(Path(__file__).parent / "saved/survey-format-4.json")
+    first = saved.survey.nodes[0]
+    assert (saved.version, first.last_error, first.lost_addresses) == (4, "walpb: crc mismatch", ("10.0.0.9",))
+
+
 def test_a_survey_of_the_third_format_has_the_damage_and_the_pair() -> None:
     """Two members have a WAL and no usable database, and the third has only its database."""
     saved = offline.read(Path(__file__).parent / "saved/survey-format-3.json")
