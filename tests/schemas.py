@@ -10,7 +10,18 @@ from typing import Any
 
 HOME = Path(__file__).parents[1] / "docs" / "schema"
 KNOWN = {
-    *("$schema", "$id", "title", "$defs", "$ref", "type", "properties", "required", "additionalProperties"),
+    *(
+        "$schema",
+        "$id",
+        "title",
+        "description",
+        "$defs",
+        "$ref",
+        "type",
+        "properties",
+        "required",
+        "additionalProperties",
+    ),
     *("items", "enum", "const", "pattern", "anyOf"),
 }
 TYPES: dict[str, Any] = {"string": str, "object": dict, "array": list, "boolean": bool, "null": type(None)}

@@ -204,6 +204,7 @@ MAY_NAME_DOCKER = {
     "lab": "its hosts run a real Docker",
     "records.redact": "words that identify nobody",
     "cli.subcommands": "help texts, which are written before an inventory is read",
+    "cli.params": "the same",
     "tasks": "the same",
     "_compat": "old module names",
 }

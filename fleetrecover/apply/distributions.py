@@ -15,7 +15,7 @@ from fleetrecover.apply.events import Events
 from fleetrecover.apply.instances import describe_instance
 from fleetrecover.apply.waiting import failure_check, wait, wait_healthy
 from fleetrecover.cluster.distributions import embedded_version, lacks_binaries
-from fleetrecover.commands import distributions, programs
+from fleetrecover.commands import distributions
 from fleetrecover.commands.restore import RestoreTool
 from fleetrecover.diagnosis.rules.distributions import binaries_findings
 from fleetrecover.errors import InputError, Refused
@@ -83,7 +83,7 @@ def provide_binaries(survey: Survey, transport: Transport, events: Events, nodes
     events.note(
         _("copying etcd's programs from {directory} to {home} on {hosts}", directory=directory, home=_HOME, hosts=hosts)
     )
-    command = programs.install(_HOME, version_text(embedded_version(survey) or (3,)))
+    command = distributions.install(_HOME, version_text(embedded_version(survey) or (3,)))
     with tempfile.TemporaryFile() as packed:
         _pack(directory, local.names, packed)
         for node in lacking:

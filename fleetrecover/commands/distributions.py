@@ -22,6 +22,8 @@ ETCD = "db/etcd"
 MOST_BYTES, MOST_FILES = 65_536, 32
 BOOTSTRAP = "token cred tls"
 """What a server generates when it bootstraps a cluster. `tls` is removed last: a rerun recognizes such a server by its CA."""
+PROGRAMS = ("etcd", "etcdctl", "etcdutl")
+"""What a recovery needs on a server, and k3s and RKE2 do not bring."""
 KEPT = "server-files"
 """The name of their backup in the run's directory."""
 JOIN = "zz-fleetrecover-join.yaml"
@@ -29,6 +31,20 @@ JOIN = "zz-fleetrecover-join.yaml"
 
 ETCDCTL_BY_CURL = node_script("etcdctl-by-curl.sh")
 """Script lines that stand in for `env "$@"`, a call of etcdctl, on a server that has none."""
+
+
+def install(home: str, minor: str) -> Command:
+    """Unpack the bastion's binaries from standard input, unless they cannot run here or are not of that minor version."""
+    work = quote(f"{home}/.fleetrecover-new") + ".$$"
+    script = f"""set -eu; umask 022
+mkdir -p {work}; trap {quote(f"rm -rf -- {work}")} EXIT
+tar -xf - -C {work}
+found=$(env -i {work}/etcd --version | sed -n 's/^etcd Version: //p')
+case $found in {quote(minor)}.*) ;; *) echo "etcd reports the version '$found'", not {quote(minor)} >&2; exit 1 ;; esac
+sync -f {work} 2>/dev/null || sync
+for f in {work}/*; do [ -e {quote(home)}/"${{f##*/}}" ] || mv "$f" {quote(home)}/; done
+"""
+    return Command("program-install", script, timeout=limits.IMAGE, shown=f"tar -x -C {home}")
 
 
 def configuration(path: str) -> Probe[tuple[tuple[str, bytes], ...]]:

@@ -6,11 +6,12 @@ import posixpath
 
 from fleetrecover import bounds, limits
 from fleetrecover.commands.base import Action, Probe
+from fleetrecover.commands.distributions import PROGRAMS
 from fleetrecover.commands.shell import quote
 from fleetrecover.language import _
 from fleetrecover.model import Command
 
-NAMES = ("etcd", "etcdctl", "etcdutl")
+NAMES = PROGRAMS
 
 
 def _parts(reference: str) -> tuple[str, str]:
@@ -36,20 +37,6 @@ def save(reference: str) -> Command:
     listed = f"for f in {' '.join(NAMES)}; do if [ -f $f ]; then echo $f; fi; done"
     script = f"cd {home} && {listed} | tar -chf - -T -\n"
     return Command("program-save", script, timeout=limits.IMAGE, most=bounds.IMAGE, shown=f"tar -c {' '.join(NAMES)}")
-
-
-def install(home: str, minor: str) -> Command:
-    """Unpack the bastion's binaries from standard input, unless they cannot run here or are not of that minor version."""
-    work = quote(f"{home}/.fleetrecover-new") + ".$$"
-    script = f"""set -eu; umask 022
-mkdir -p {work}; trap {quote(f"rm -rf -- {work}")} EXIT
-tar -xf - -C {work}
-found=$(env -i {work}/etcd --version | sed -n 's/^etcd Version: //p')
-case $found in {quote(minor)}.*) ;; *) echo "etcd reports the version '$found'", not {quote(minor)} >&2; exit 1 ;; esac
-sync -f {work} 2>/dev/null || sync
-for f in {work}/*; do [ -e {quote(home)}/"${{f##*/}}" ] || mv "$f" {quote(home)}/; done
-"""
-    return Command("program-install", script, timeout=limits.IMAGE, shown=f"tar -x -C {home}")
 
 
 def load(reference: str) -> Action:

@@ -245,7 +245,7 @@ def schedule_status(paths: SchedulePaths) -> Probe[ScheduleStatus]:
         '[ -f "$s" ] && { echo installed=1; '
         # A script of 0.1.0 has `every=1; keep=2; for=3`.
         "sed -n 's/^cli=.* every=\\([0-9]*\\);* keep=\\([0-9]*\\);* [a-z_]*=\\([0-9]*\\).*/"
-        "every=\\1\\nkeep=\\2\\nfor=\\3/p' \"$s\"; }\n"
+        'every=\\1\\nkeep=\\2\\nfor=\\3/p\' "$s"; }\n'
         f"[ -e /etc/systemd/system/{UNIT}.timer ] && systemctl is-active {UNIT}.timer >/dev/null 2>&1 && echo means=systemd\n"
         f"[ -e /etc/cron.d/{UNIT} ] && echo means=cron\n"
         f"other=$(cat {quote(paths.pid)} 2>/dev/null)\n"

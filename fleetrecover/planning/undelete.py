@@ -212,13 +212,15 @@ def _volumes(history: KeyHistory, revision: int, writes: Sequence[KeyWrite], clu
     volumes = {VOLUMES + name.encode(): each.key for each in claims if (name := objects.volume_of(history.value(each)))}
     there = cluster.existing(volumes) | {each.key for each in writes}
     for key in sorted(volumes.keys() | {each.key for each in writes if each.key.startswith(VOLUMES)}):
-        then, names = history.get(key, revision), {"volume": name_of(key), "claim": name_of(volumes.get(key, key))}
+        then, volume, claim = history.get(key, revision), name_of(key), name_of(volumes.get(key, key))
         if then is not None and objects.loses_its_data(history.value(then)):
             yield _(
-                "{volume} has the reclaim policy Delete. {claim} comes back, but probably without its data", **names
+                "{volume} has the reclaim policy Delete. {claim} comes back, but probably without its data",
+                volume=volume,
+                claim=claim,
             )
         elif key not in there:
-            yield _("{volume} is gone, so {claim} will be Lost", **names)
+            yield _("{volume} is gone, so {claim} will be Lost", volume=volume, claim=claim)
 
 
 def _services(history: KeyHistory, writes: Sequence[KeyWrite], cluster: RunningCluster) -> Iterator[str]:

@@ -210,14 +210,13 @@ class Waits:
                 if moving := next(
                     (each for each in waits if each.node == wait.node and each.whole and each.moving), None
                 ):
-                    sizes = {
-                        "done": moving.moved / 1e6,
-                        "whole": moving.whole / 1e6,
-                        "seconds": seconds_left(moving, now),
-                    }
-                    text = formatted(
-                        "{}: {}", wait.step or text, _("{done:,.0f} of {whole:,.0f} MB, {seconds:.0f} s left", **sizes)
+                    moved = _(
+                        "{done:,.0f} of {whole:,.0f} MB, {seconds:.0f} s left",
+                        done=moving.moved / 1e6,
+                        whole=moving.whole / 1e6,
+                        seconds=seconds_left(moving, now),
                     )
+                    text = formatted("{}: {}", wait.step or text, moved)
                 elif wait.told:
                     text = _("{text} ({seconds:.0f} s elapsed)", text=text, seconds=since)
                 wait.told, wait.reported = True, now

@@ -7,7 +7,7 @@ import subprocess
 from pathlib import Path
 
 from fleetrecover import limits
-from fleetrecover.commands.programs import NAMES
+from fleetrecover.commands.distributions import PROGRAMS
 from fleetrecover.facts import Binaries
 from fleetrecover.language import _, formatted
 
@@ -19,7 +19,7 @@ def read_binaries(directory: Path | None) -> Binaries | None:
     """Return the version and architecture of the programs in `[etcd] binaries`; None if that is not set."""
     if directory is None:
         return None
-    names = tuple(name for name in NAMES if name != "etcdutl" or (directory / name).exists())
+    names = tuple(name for name in PROGRAMS if name != "etcdutl" or (directory / name).exists())
     try:
         machines = {_machine(directory / name) for name in names}
     except OSError as error:

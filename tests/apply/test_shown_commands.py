@@ -59,6 +59,7 @@ DEEDS: tuple[s.ActionStep, ...] = (
         "0:0",
     ),
     s.AdoptRestored(*BASE),
+    s.KeepServerFiles(*BASE, "/var/lib/rancher/k3s/server"),
 )
 
 
@@ -74,7 +75,8 @@ class Yes:
 
 
 def test_every_kind_is_here() -> None:
-    assert {type(step) for step in DEEDS} == {kind for kind in kinds() if issubclass(kind, s.ActionStep)}
+    """A Rejoin waits for its server between its actions, and is run on the lab."""
+    assert {s.Rejoin, *map(type, DEEDS)} == {kind for kind in kinds() if issubclass(kind, s.ActionStep)}
 
 
 @pytest.mark.parametrize("step", DEEDS, ids=lambda step: type(step).__name__)

@@ -440,7 +440,7 @@ def _distributions() -> Iterator[Made]:
     yield "has", programs.has("/usr/local/bin/etcd:v3.6.4")
     yield "save", programs.save("/usr/local/bin/etcd:v3.6.4")
     yield "load", programs.load("/usr/local/bin/etcd:v3.6.4")
-    yield "install", programs.install("/usr/local/bin", "3.6")
+    yield "install", distributions.install("/usr/local/bin", "3.6")
     yield (
         "members by curl",
         etcdctl.Etcdctl(Systemd(), "k3s", CTL.endpoint, ("/server/tls/etcd/ca", "c", "k")).members(),
@@ -541,7 +541,7 @@ def module_text(module: str) -> str:
     scripts: dict[str, list[str]] = {}
     text = ""
     for label, value in MADE[module]():
-        head, begin, script = _without_files(told(value)).partition("set -eu\n")
+        head, begin, script = _without_files(told(value)).replace("\r", "\\r").partition("set -eu\n")
         lines = script.split("\n")
         alike = [(_same_lines(lines, before), name) for name, before in scripts.items()]
         same, first = max(alike, key=lambda each: each[0], default=(0, ""))

@@ -158,6 +158,7 @@ def _exchanged(situation: Situation) -> Iterator[tuple[Any, str, Any]]:
             {},
         ),
     )
+    yield fleetrecover.flows.observe, "with_fuller_snapshots", lambda survey, *_: survey
     yield fleetrecover.flows.check, "observe", _observed(situation)
     yield fleetrecover.snapshots.advice, "youngest", lambda *_: situation.catalogue
     yield fleetrecover.inventory.loader, "load_fleet", lambda *_: situation.survey.fleet

@@ -109,7 +109,7 @@ def test_an_etcd_that_was_declared_dead_is_stopped_and_its_unit_never_given_back
     plan = fleet.plan(("n3",))
     assert s.StopUnit in kinds(plan, "n3") and s.HoldUnit in kinds(plan, "n3")
     assert s.ReleaseUnit not in kinds(plan, "n3")
-    assert any("systemctl disable etcd.service" in note for note in plan.notes)
+    assert any("systemctl disable --now etcd.service" in note for note in plan.notes)
     fleet.do(everything(plan))
     third = fleet.node("n3")
     assert third.unit is not None

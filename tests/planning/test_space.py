@@ -127,7 +127,7 @@ def test_data_in_pieces_is_refused_until_it_was_moved(data: dict[str, Any], keep
         return
     with pytest.raises(Refused, match=why) as caught:
         require_movable_data(room(there), there)
-    assert ("cp -aL" in (caught.value.hint or "")) is ("inner" in data)
+    assert ("without links" in (caught.value.hint or "")) is ("inner" in data)
 
 
 @pytest.mark.parametrize(

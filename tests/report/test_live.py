@@ -119,7 +119,7 @@ def test_who_has_no_such_terminal_gets_plain_lines(environment: dict[str, str], 
     told = seen(
         """
 with shown(waits, ["etcd1"]):
-    key = waits.begin("etcd1", "no answer yet", asked="machine", limit=60.0)
+    key = waits.begin("etcd1", "no answer yet", asked="running machine", limit=60.0)
     clock.now = 5.0
     waits.tick()
     look()

@@ -38,7 +38,7 @@ print("between", flush=True)
 def test_a_terminal_shows_what_goes_where_and_how_far() -> None:
     told = seen(PROGRAM)
     assert told.screens[0].splitlines()[1:] == [
-        "  etcd1  running receive  [###       ] 3.0 MB of 10 MB, 0 s left",
+        "  etcd1  transferring data  [###       ] 3.0 MB of 10 MB, 0 s left",
         "  etcd2",
     ]
     assert told.screens[-1] == "between"

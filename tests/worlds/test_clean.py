@@ -25,7 +25,7 @@ def test_what_an_undo_took_out_is_ahead_by_what_was_written_after_the_reset() ->
 
 
 def test_undo_is_not_suggested_for_what_an_undo_took_out() -> None:
-    """That run is undone already: `undo` would print "Nothing to do"."""
+    """That run is undone already: `undo` would print "Nothing to do". Nor may its data replace the live cluster."""
     made = lives.serving(3, random.Random("taken out"), 20)
     wiped(made, "n2", "n3")
     say(made, "recover")
@@ -35,4 +35,4 @@ def test_undo_is_not_suggested_for_what_an_undo_took_out() -> None:
     say(made, "recover")
     [(hint, _, _)] = say(made, "clean", run=run).hints
     assert "fleetrecover undo" not in hint
-    assert "`fleetrecover snapshot restore --replace-living n1:" in hint and "/withdrawn/member/snap/db`" in hint
+    assert "--accept-loss 3`" in hint and "--replace-living" not in hint

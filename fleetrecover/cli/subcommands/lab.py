@@ -17,7 +17,7 @@ import fleetrecover.lab as rehearsal
 from fleetrecover.cli.group import CommandGroup
 from fleetrecover.cli.params import KubernetesVersion
 from fleetrecover.errors import UsageError
-from fleetrecover.lab.breaks import ALIASES, BREAKAGES, FAULTS
+from fleetrecover.lab.breaks import BREAKAGES, FAULTS
 from fleetrecover.lab.layout import MAX_NODES
 from fleetrecover.lab.packages import DEFAULT_VERSION, version_of
 from fleetrecover.language import _, joined, told
@@ -164,17 +164,16 @@ def ssh(
     os.execvp(argv[0], argv)  # this process becomes ssh
 
 
-_FAULTS = ", ".join(name for name in FAULTS if name not in ALIASES)
-
-
 @app.command(name="break")
 def break_(
     host: Annotated[str, typer.Argument(help="etcd1, etcd2, …")],
-    what: Annotated[str, typer.Argument(help=told(_("One of: {faults}.", faults=_FAULTS)))],
+    what: Annotated[str, typer.Argument(help=told(_("One of: {faults}.", faults=", ".join(FAULTS))))],
     name: Name = "lab",
 ) -> None:
     """Inject a fault on a host, or clear one."""
     if what not in BREAKAGES:
-        raise UsageError(_("unknown fault {subject!r}", subject=what), hint=_("one of: {choices}", choices=_FAULTS))
+        raise UsageError(
+            _("unknown fault {subject!r}", subject=what), hint=_("one of: {choices}", choices=", ".join(FAULTS))
+        )
     BREAKAGES[what](rehearsal.Lab.load(name, progress=_tell), host)
     _tell(_("{host}: {subject} done", host=host, subject=what))

@@ -45,16 +45,16 @@ until [ "$(cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | awk '$4 == "01" && $3 
   tries=$((tries + 1)); [ "$tries" -lt 60 ] || { echo "it does not hear the others yet"; exit 0; }
   sleep 0.05 2>/dev/null || sleep 1
 done
-said=$({ printf '«POST /raft HTTP/1.1
-Host: 10.0.0.1:2380
-Content-Type: application/protobuf
-Content-Length: 8
-X-Etcd-Cluster-ID: 3
-X-Server-From: 2
-X-Server-Version: 3.0.0
-X-Min-Cluster-Version: 3.0.0
-Connection: close
-
+said=$({ printf '«POST /raft HTTP/1.1\r
+Host: 10.0.0.1:2380\r
+Content-Type: application/protobuf\r
+Content-Length: 8\r
+X-Etcd-Cluster-ID: 3\r
+X-Server-From: 2\r
+X-Server-Version: 3.0.0\r
+X-Min-Cluster-Version: 3.0.0\r
+Connection: close\r
+\r
  »'; sleep 0.1 2>/dev/null || sleep 1; } | openssl s_client -quiet -no_ign_eof -connect 10.0.0.1:2380 -cert /c.pem -key /k.pem -CAfile /ca.pem -verify_return_error 2>/dev/null) ||
   { echo "it takes no message"; exit 0; }
 case $said in "" | "HTTP/1.1 204 "*) echo called ;; *) printf "%s\n" "$said" | head -n 1 ;; esac
