@@ -196,10 +196,12 @@ def ports(targets: Sequence[tuple[str, str, int]]) -> Probe[tuple[PeerPort, ...]
 
 
 def local_addresses() -> Probe[frozenset[str]]:
-    """Read the host's IPv4 addresses. There are none if they cannot be read, or if a program may bind any address."""
+    """Read the host's IPv4 addresses. There are none if they cannot be read, or if a program may bind others too."""
     script = (
         '[ "$(cat /proc/sys/net/ipv4/ip_nonlocal_bind 2>/dev/null)" != 1 ] || exit 0\n'
-        "awk '/32 host LOCAL/ { print address } { address = $2 }' /proc/net/fib_trie 2>/dev/null || true\n"
+        # A local route for a whole network lets a program bind every address in it.
+        "awk '/ host LOCAL/ { if (/32 host/) found = found address ORS; else if (address !~ /^127[.]/) any = 1 }\n"
+        '/[|]--/ { address = $2 } END { if (!any) printf "%s", found }\' /proc/net/fib_trie 2>/dev/null || true\n'
     )
     return Probe(Command("local-addresses", script, timeout=limits.PEEK), lambda result: frozenset(result.text.split()))
 

@@ -80,7 +80,8 @@ done
 === local_addresses
 local-addresses: at most 20.0 s, 8388608 bytes, exit codes 0
 [ "$(cat /proc/sys/net/ipv4/ip_nonlocal_bind 2>/dev/null)" != 1 ] || exit 0
-awk '/32 host LOCAL/ { print address } { address = $2 }' /proc/net/fib_trie 2>/dev/null || true
+awk '/ host LOCAL/ { if (/32 host/) found = found address ORS; else if (address !~ /^127[.]/) any = 1 }
+/[|]--/ { address = $2 } END { if (!any) printf "%s", found }' /proc/net/fib_trie 2>/dev/null || true
 
 === other_databases
 other-databases: at most 20.0 s, 8388608 bytes, exit codes 0
