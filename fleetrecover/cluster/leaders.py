@@ -26,8 +26,8 @@ def followers(survey: Survey) -> tuple[NodeFacts, ...]:
 def leads_without_wal(node: NodeFacts) -> bool:
     """Return whether etcd has elected itself on a new WAL beside its old database. It then applies no write, so it is down."""
     replica, status = Replica.of(node), node.status
-    anew = node.log is not None and node.log.from_the_beginning and replica.lost_wal_entries and replica.skips_writes
-    return anew and status is not None and status.leader_id == status.member_id
+    restarted = node.log is not None and node.log.from_the_beginning and replica.lost_wal_entries and replica.skips_writes
+    return restarted and status is not None and status.leader_id == status.member_id
 
 
 def leading(survey: Survey) -> frozenset[int]:
