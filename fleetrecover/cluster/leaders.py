@@ -26,7 +26,9 @@ def followers(survey: Survey) -> tuple[NodeFacts, ...]:
 def leads_without_wal(node: NodeFacts) -> bool:
     """Return whether etcd has elected itself on a new WAL beside its old database. It then applies no write, so it is down."""
     replica, status = Replica.of(node), node.status
-    restarted = node.log is not None and node.log.from_the_beginning and replica.lost_wal_entries and replica.skips_writes
+    restarted = (
+        node.log is not None and node.log.from_the_beginning and replica.lost_wal_entries and replica.skips_writes
+    )
     return restarted and status is not None and status.leader_id == status.member_id
 
 
