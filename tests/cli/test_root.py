@@ -185,6 +185,5 @@ def test_the_help_groups_commands_by_task_and_hides_aliases(capsys: pytest.Captu
     assert root.run(["--help"]) == 0
     listed = capsys.readouterr().out.partition("Recover a cluster:")[2]
     assert re.findall(r"(?m)^  (\S+)", listed)[:3] == ["init", "diagnose", "recover"] and "Commands:" not in listed
-    assert root.run(["lab", "break", "--help"]) == 0
-    faults = capsys.readouterr().out
-    assert "reconnect" in faults and "newborn" not in faults
+    hidden = [name for name, command in root.program().commands.items() if command.hidden]
+    assert hidden and not set(hidden) & set(re.findall(r"(?m)^  (\S+)", listed))
