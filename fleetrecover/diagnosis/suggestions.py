@@ -73,6 +73,8 @@ def recover_from(survivor: str) -> Rerun:
 
 def suggest(template: str, /, **fields: object) -> Message:
     """Render advice. The field `{recover}` is `fleetrecover recover` unless it is given."""
+    if isinstance(template, Message) and template.fields:  # rendered already
+        return template
     return Message(template, **{"recover": RECOVER, **fields})
 
 
