@@ -109,6 +109,8 @@ FRESH = 5.0
 """The maximum age of cached results that the next survey reuses: those fetched with the lock, or that rarely change."""
 JUST_SEEN = 2.0
 """The maximum age of a survey that is not repeated after locking, if there was no prompt and no other run."""
+LOADED_A_SECOND = 100_000_000
+"""The bytes of database that a starting etcd loads in a second on a slow host."""
 SOON = 20.0
 """How long after its start an etcd is queried with STATUS_SOON. On a slower machine it then gets STATUS."""
 CALLED = 20.0

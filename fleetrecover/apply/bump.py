@@ -21,12 +21,12 @@ from fleetrecover import steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.instances import describe_instance, remove_ours
 from fleetrecover.apply.isolated_access import isolated_ctl, launch_isolated
-from fleetrecover.apply.isolation import isolated_answer
+from fleetrecover.apply.isolation import await_survivor, isolated_answer, read_proof
 from fleetrecover.apply.seed_source import Bumped, SeedPayload, local_copy
 from fleetrecover.apply.waiting import wait
-from fleetrecover.cluster.versions import version_of
+from fleetrecover.cluster.versions import hashes_compacted, version_of
 from fleetrecover.commands import bump as commands
-from fleetrecover.commands import probes
+from fleetrecover.commands import probes, space
 from fleetrecover.commands.seed import throw_away
 from fleetrecover.errors import CommandFailed, FormatError, OutcomeUnknown, Unreachable
 from fleetrecover.etcd import bbolt
@@ -40,8 +40,7 @@ from fleetrecover.util.text import version_numbers
 WITHOUT = _(
     "only a copy was changed; if it fails again, `fleetrecover recover --keep-revision` recovers without a bump"
 )
-WITH_VALUES = 32 * bounds.MIB
-"""The largest database whose values are compared across a bump too. etcdctl prints about 20 MB of them a second."""
+WITH_VALUES = commands.WITH_VALUES
 _PAGE_BYTES = 64 * bounds.MIB
 """The share of a database whose keys are listed at once. etcd needs about as much memory for it."""
 
@@ -136,15 +135,51 @@ def bump_running(
     return bumped
 
 
+def bump_hashed(driver: Driver, step: s.Quarantine, boot: Callable[[], object]) -> Proof | None:
+    """Hash the keys of the isolated etcd, stop it and raise its revision, without booting it again.
+
+    After a compaction `hashkv` covers only the current keys, as it does after a bump. The final verification therefore
+    expects this hash from the running member. Returns None, with the copy unpatched and running, if that would not
+    hold: a lease expired meanwhile, or there is no key, in which case etcd hashes what it has yet to compact.
+    """
+    ctl = isolated_ctl(driver, step.node, step.container)
+    reader, status = await_survivor(driver, step)
+    revision = status.header.revision
+    if not hashes_compacted(status.version):
+        return None
+    driver.act(step, space.compact(ctl, revision, physical=False))
+    reader.foresee([ctl.key_count(), ctl.hashkv(0)])
+    keys, proof = reader.read(ctl.key_count()), read_proof(driver, reader, ctl, status, revision)
+    if not keys or not proof.hash or proof.compact_revision != revision:
+        return None
+    driver.act(step, driver.rt(step.node).stop(step.container))
+    database, before = _database(driver, step, "booted")
+    if before.revision != revision:
+        remove_ours(driver, step, step.container)
+        boot()
+        return None
+    _patch(driver, step, "booted", database, before, step.bump)
+    return replace(proof, compact_revision=revision + step.bump, bump=step.bump)
+
+
 def raise_revision(driver: Driver, step: s.Step, part: str, bump: int) -> int:
     """Patch the database of a stopped copy and read it back. Returns the revision that it had before."""
+    database, before = _database(driver, step, part)
+    _patch(driver, step, part, database, before, bump)
+    return before.revision
+
+
+def _database(driver: Driver, step: s.Step, part: str) -> tuple[probes.WalFile, bbolt.DbFacts]:
     reader, listing = driver.reader(step.node), probes.member_files(posixpath.join(step.paths.at(part), "member"))
     files = reader.read(listing)
     database = next((file for file in files if file.path.endswith("/snap/db")), None)
     if database is None or not any(file.path.endswith(".snap") for file in files):
         raise _failed(step, _("{position} lacks a database or a .snap file", position=step.paths.at(part)))
-    before = read_remote_db(reader, database)
-    target = before.revision + bump
+    return database, read_remote_db(reader, database)
+
+
+def _patch(driver: Driver, step: s.Step, part: str, database: probes.WalFile, before: bbolt.DbFacts, bump: int) -> None:
+    reader, target = driver.reader(step.node), before.revision + bump
     patches = bbolt.drive(
         bump_plan(database.path, target), lambda wanted: reader.read(probes.ranges(database.path, wanted))
     )
@@ -156,7 +191,6 @@ def raise_revision(driver: Driver, step: s.Step, part: str, bump: int) -> int:
         raise _failed(
             step, _("the patched database does not read back as written (revision {revision})", revision=after.revision)
         )
-    return before.revision
 
 
 def read_content(driver: Driver, step: s.Step, container: str) -> commands.KeyDigest:
@@ -169,6 +203,7 @@ def read_content(driver: Driver, step: s.Step, container: str) -> commands.KeyDi
         timeout=limits.TRIAL,
         host=step.node,
         interval=limits.POLL_QUARANTINE,
+        longest=limits.POLL_QUARANTINE,
         describe=lambda: describe_instance(driver, step.node, container),
     )
     node = driver.survey.node(step.node)

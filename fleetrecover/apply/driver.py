@@ -47,7 +47,7 @@ from fleetrecover.records.journal import Journal
 from fleetrecover.records.results import StepResult
 from fleetrecover.remote import FENCE_POLICY, RECONNECT_POLICY, fan_out
 from fleetrecover.runtime import Runtime, runtime_of
-from fleetrecover.survey.reader import NodeReader
+from fleetrecover.survey.reader import NodeReader, ReadCache
 from fleetrecover.survey.wal import read_remote_log
 
 T = TypeVar("T")
@@ -82,6 +82,7 @@ class Driver:
     _lock: threading.Lock = field(default_factory=threading.Lock)
     handlers: Handlers = field(default_factory=dict, kw_only=True)
     refusals: Mapping[int, str] = field(default_factory=lambda: REFUSALS, kw_only=True)
+    memory: ReadCache = field(default_factory=ReadCache, kw_only=True)
     undoable: bool = field(default=True, init=False)  # whether an error may offer `undo`
 
     # --- stages and steps ---
@@ -245,7 +246,9 @@ class Driver:
             if facts.data is None:
                 raise
             files = self.read(leader, probes.member_files(facts.data.real + "/member", facts.data.wal))
-            return read_remote_log(self.reader(leader), files).configuration_at_end.members
+            return read_remote_log(
+                self.reader(leader), files, self.memory.bookmark(leader)
+            ).configuration_at_end.members
 
     def paths_on(self, step: s.Step, node: str) -> RunPaths:
         """Return this run's paths on another node."""

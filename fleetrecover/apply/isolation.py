@@ -68,10 +68,19 @@ def read_proof(driver: Driver, reader: NodeReader, ctl: Etcdctl, status: Endpoin
 
 
 def await_proof(driver: Driver, step: s.Quarantine | s.ProveSeed, copy: BootResult | None = None) -> Proof:
-    """Wait until the isolated etcd responds, check its member id and revision, and return the proof."""
+    """Wait until the isolated etcd responds as the survivor, and return the proof."""
     ctl = isolated_ctl(driver, step.node, step.container)
+    reader, status = await_survivor(driver, step, (ctl.hashkv(0), *([copy.written] if copy else [])))
+    revision = status.header.revision if copy is None else max(step.min_revision, copy.revision(reader, status), 1)
+    return read_proof(driver, reader, ctl, status, revision)
 
-    soon = (ctl.status(), ctl.members(), ctl.hashkv(0), *([copy.written] if copy else []))
+
+def await_survivor(
+    driver: Driver, step: s.Quarantine | s.ProveSeed, more: Sequence[Probe[Any]] = ()
+) -> tuple[NodeReader, EndpointStatus]:
+    """Wait until the isolated etcd responds, and check its member id and revision. The reader has the results of `more`."""
+    ctl = isolated_ctl(driver, step.node, step.container)
+    soon = (ctl.status(), ctl.members(), *more)
     reader = wait(
         driver,
         isolated_answer(driver, step.node, step.container, ctl, _("the isolated etcd exited"), soon),
@@ -79,6 +88,7 @@ def await_proof(driver: Driver, step: s.Quarantine | s.ProveSeed, copy: BootResu
         timeout=limits.QUARANTINE,
         host=step.node,
         interval=limits.POLL_QUARANTINE,
+        longest=limits.POLL_QUARANTINE,
         describe=lambda: describe_instance(driver, step.node, step.container),
     )
     status, members = reader.read(ctl.status()), reader.read(ctl.members())
@@ -106,6 +116,4 @@ def await_proof(driver: Driver, step: s.Quarantine | s.ProveSeed, copy: BootResu
             ),
             exit_code=0,
         )
-    if copy is not None:
-        revision = max(step.min_revision, copy.revision(reader, status), 1)
-    return read_proof(driver, reader, ctl, status, revision)
+    return reader, status

@@ -301,9 +301,21 @@ def promote(driver: Driver, step: s.Promote) -> str:
             check()  # a learner that has crashed never catches up
             raise
 
+    if step.waits:
+        _let_load(driver, step.node)
     retry_change(driver, PROMOTE_POLICY, attempt, voting)
     await_voter(driver, step)
     return _("voter {id:x}", id=me.id)
+
+
+def _let_load(driver: Driver, node: str) -> None:
+    """Give a restarted learner time to load a large database.
+
+    The leader remembers it as caught up and would promote it at once. As the second voter it would then block every write.
+    """
+    size = max((each.db.size for each in driver.survey.nodes if each.db is not None), default=0)
+    if seconds := size // limits.LOADED_A_SECOND:
+        driver.try_read(node, driver.ctl(node).status(limits.STATUS + seconds, insist=True))
 
 
 def await_voter(driver: Driver, step: s.Promote) -> None:

@@ -6,13 +6,14 @@ from dataclasses import asdict, replace
 from functools import partial
 
 from fleetrecover import steps as s
-from fleetrecover.apply.bump import bump_running, bumped_proof
+from fleetrecover.apply.bump import bump_hashed, bump_running, bumped_proof
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.isolated_access import isolated_ctl, launch_isolated
-from fleetrecover.apply.isolation import await_proof
+from fleetrecover.apply.isolation import await_proof, await_survivor
 from fleetrecover.apply.membership import shrink
 from fleetrecover.commands import actions, probes
 from fleetrecover.errors import CommandFailed
+from fleetrecover.facts import Proof
 from fleetrecover.language import _
 from fleetrecover.survey.wal import read_remote_log
 
@@ -22,7 +23,7 @@ def raise_commit(driver: Driver, step: s.RaiseCommit) -> str:
     if step.append is not None:
         driver.act(step, actions.append_to_wal(step.paths, step.append))
     listing = driver.read(step.node, probes.member_files(step.paths.at("partial") + "/member"))
-    log = read_remote_log(driver.reader(step.node), listing)
+    log = read_remote_log(driver.reader(step.node), listing, driver.memory.bookmark(step.node))
     # --force-new-cluster discards entries above the commit index, so read the copy back before it is booted.
     if (log.last.term, log.last.index, log.commit) != (step.term, step.last, step.last):
         raise CommandFailed(
@@ -49,17 +50,22 @@ def reset_in_isolation(driver: Driver, step: s.Quarantine) -> str:
     remove = rt.remove(step.container, step.paths.run)
     before = [remove, actions.rename_part(step.paths, "work", "booted")]
     launch_isolated(driver, step, step.container, step.spec, before)
-    proof = await_proof(driver, step)
     if step.shrinks:
+        await_survivor(driver, step)
         shrink(driver, step, isolated_ctl(driver, step.node, step.container))
-        proof = await_proof(driver, step)
-    if step.bump:
-        boot = partial(launch_isolated, driver, step, step.container, step.spec)
-        bumped = bump_running(driver, step, step.container, "booted", step.bump, boot)
-        proof = bumped_proof(step, await_proof(driver, step), bumped)
-    proof = replace(proof, ended=step.ended)
+    proof = replace(_bumped(driver, step) if step.bump else await_proof(driver, step), ended=step.ended)
     end = [rt.stop(step.container), actions.write_proof(step.paths, asdict(proof))]
     driver.act_all(step, [*end, actions.rename_part(step.paths, "booted", "reset"), remove])
     return _(
         "revision {served}, hash {hash}, etcd {version}", served=proof.served, hash=proof.hash, version=proof.version
     )
+
+
+def _bumped(driver: Driver, step: s.Quarantine) -> Proof:
+    """Raise the revision of the copy that is running in isolation, and return its proof."""
+    boot = partial(launch_isolated, driver, step, step.container, step.spec)
+    if step.boots_once and (proof := bump_hashed(driver, step, boot)) is not None:
+        return proof
+    await_survivor(driver, step)
+    bumped = bump_running(driver, step, step.container, "booted", step.bump, boot)
+    return bumped_proof(step, await_proof(driver, step), bumped)

@@ -30,6 +30,12 @@ def running_version(survey: Survey) -> tuple[int, ...]:
     return min((each for each in numbers if each), default=())
 
 
+def hashes_compacted(version: str) -> bool:
+    """Return whether `hashkv` accepts the revision of the last compaction after later writes (etcd's PR 16047, 16048)."""
+    numbers = version_numbers(version)
+    return numbers >= (3, 5, 10) or (3, 4, 27) <= numbers < (3, 5)
+
+
 OLDEST = (3, 2)
 """The oldest supported minor version."""
 NEWEST = (3, 7)

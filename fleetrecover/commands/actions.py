@@ -222,7 +222,8 @@ def copy_original(paths: RunPaths, data: str, *, need: int, reflink: bool = Fals
             f"rm -rf -- {quote(partial)} {quote(paths.at('work'))} {quote(paths.at('booted'))}",
             *([] if reflink else enough(paths.root, need)),
             f"mkdir {quote(partial)}",
-            f'copy() {{ {one}; diff -rq "$1" "$2" >&2 || exit {DIFFERS}; }}',
+            # The disk writes each part while the next ones are compared and copied.
+            f'copy() {{ {one}; sync -f "$2" >/dev/null 2>&1 & diff -rq "$1" "$2" >&2 || exit {DIFFERS}; }}',
             *_without_old_segments(original, copy, first),
             *wal_dir.same_place(paths),
             *wal_dir.into_copy(paths, "original", posixpath.join(partial, "member")),

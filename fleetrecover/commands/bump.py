@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from fleetrecover import limits
+from fleetrecover import bounds, limits
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import NOT_OURS
 from fleetrecover.commands.etcdctl import NEXT_PAGE, Etcdctl
@@ -26,6 +26,8 @@ BUMPED = "bumped"
 """The part of a run's directory with the survivor's data after the bump: the source of a reseed of several hosts."""
 RECORD = "bump.json"
 """The file in BUMPED that says what was bumped, so that a resumed run can use that copy."""
+WITH_VALUES = 32 * bounds.MIB
+"""The largest database whose values `content` covers. etcdctl prints about 20 MB of them a second."""
 PAGE = 50_000
 """Keys in one page of `content`. Each page costs a process and a walk over etcd's whole index, so there should be few."""
 

@@ -397,8 +397,8 @@ def _wal_file(value: str) -> WalFile:
     return WalFile(path, int(_number(size)))
 
 
-def wal_file(path: str) -> Probe[bytes]:
-    """Read a WAL segment or a .snap file.
+def wal_file(path: str, skip: int = 0) -> Probe[bytes]:
+    """Read a WAL segment or a .snap file. The first `skip` bytes are not sent, and read as zeros.
 
     A segment is 64 MB, preallocated with zeros. The node finds the end of the content, verifies that only zeros follow,
     and sends the content with `bounds.ZEROS` zeros, so that it parses like the full file. It compresses if that helps.
@@ -409,14 +409,14 @@ def wal_file(path: str) -> Probe[bytes]:
     most = (bounds.SNAP if path.endswith(".snap") else bounds.SEGMENT) + bounds.MIB
     command = Command(
         "wal-file",
-        node_script("wal-file.sh", f=path, FR_ZEROS=bounds.ZEROS),
+        node_script("wal-file.sh", f=path, skip=skip, FR_ZEROS=bounds.ZEROS),
         timeout=limits.SEGMENT,
         most=most,
     )
-    return Probe(command, lambda r: _unpack(path, r))
+    return Probe(command, lambda r: _unpack(path, r, skip))
 
 
-def _unpack(path: str, result: Result) -> bytes:
+def _unpack(path: str, result: Result, skip: int) -> bytes:
     # The sizes come last on stderr, because cutting them off the content would copy it.
     header, body = result.stderr.rstrip().rpartition(b"\n")[2], result.stdout
     try:
@@ -426,11 +426,12 @@ def _unpack(path: str, result: Result) -> bytes:
         raise FormatError(_("the node sent no header"), source=path) from error
     if not 0 <= end <= size <= bounds.SEGMENT:
         raise FormatError(_("sizes {end} of {size} are not those of a WAL segment", end=end, size=size), source=path)
+    skip = min(skip, end)
     if encoding == "gzip":
-        body = unzipped(body, end, path)
-    if len(body) != end:
-        raise FormatError(_("received {count} bytes, expected {end}", count=len(body), end=end), source=path)
-    return body
+        body = unzipped(body, end - skip, path)
+    if len(body) != end - skip:
+        raise FormatError(_("received {count} bytes, expected {end}", count=len(body), end=end - skip), source=path)
+    return bytes(skip) + body if skip else body
 
 
 def ranges(path: str, wanted: Sequence[tuple[int, int]]) -> Probe[list[bytes]]:

@@ -52,9 +52,13 @@ def unless_free(where: str, need_kib: str, otherwise: str) -> list[str]:
 COMPACTED = "required revision has been compacted"
 
 
-def compact(ctl: Etcdctl, revision: int) -> Action:
-    """Discard the history before a revision. Even if that is compacted already, etcd waits until its pages are free."""
-    line = ctl.line(["compact", "--physical", str(revision)], timeout=limits.DEFRAGMENT, json=False)
+def compact(ctl: Etcdctl, revision: int, *, physical: bool = True) -> Action:
+    """Discard the history before a revision. With `physical`, etcd waits until its pages are free, even if it was
+    compacted already.
+    """
+    line = ctl.line(
+        ["compact", *(["--physical"] if physical else []), str(revision)], timeout=limits.DEFRAGMENT, json=False
+    )
     script = (
         f"said=$({line} 2>&1) && exit 0\n"
         f"case $said in *{quote(COMPACTED)}*) ;; *) printf '%s\\n' \"$said\" >&2; exit 1 ;; esac\n"

@@ -468,6 +468,7 @@ def together(plans: Sequence[Plan[Any]]) -> Plan[list[Any]]:
 
 
 _SMALL = ("meta", "cluster", "members", "members_removed", "alarm", "auth", "authUsers")
+_FEW = 16  # pages in one level of the small buckets, unless they have hundreds of users or removed members
 
 
 def facts_plan(source: str = "db", size: int | None = None) -> Plan[DbFacts]:
@@ -512,7 +513,7 @@ def read_facts(
     """
     for left in reversed(range(attempts)):
         try:
-            facts = drive(facts_plan(source, size), read)
+            facts = drive(facts_plan(source, size), _until_a_commit(read, source) if left else read)
             if count_keys:
                 facts = replace(facts, keys=_count_keys(read, source))
         except FormatError:
@@ -523,6 +524,24 @@ def read_facts(
         if stable or not left:
             return replace(facts, stable=stable)
     raise ValueError(_("attempts must be at least 1"))
+
+
+def _until_a_commit(read: ReadPages, source: str) -> ReadPages:
+    """Return `read`, but refuse many pages at once after etcd has committed.
+
+    It may have reused a page of a small bucket for a branch of the keys, which would lead through all of them.
+    """
+    metas: list[tuple[Ranges, Sequence[bytes]]] = []  # the first request and its answer
+
+    def reading(wanted: Ranges) -> Sequence[bytes]:
+        if not metas:
+            metas.append((wanted, read(wanted)))
+            return metas[0][1]
+        if len(wanted) > _FEW and read(metas[0][0]) != metas[0][1]:
+            raise FormatError(_("the database changed while it was read"), source=source)
+        return read(wanted)
+
+    return reading
 
 
 def _count_keys(read: ReadPages, source: str) -> int:

@@ -22,6 +22,7 @@ from array import array
 from bisect import bisect_right
 from collections import Counter, deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from copy import deepcopy
 from dataclasses import dataclass, field
 from itertools import islice, pairwise
 
@@ -96,6 +97,7 @@ from fleetrecover.language import _
 __all__ = [
     "Agreement",
     "Append",
+    "Bookmark",
     "Broken",
     "Entries",
     "Fork",
@@ -123,6 +125,7 @@ MAX_CHANGES = 200_000
 MAX_SNAPSHOTS = 100_000
 MAX_INDEX = (1 << 63) - 1
 
+_LONG = 4 << 20  # bytes of records from which a log gets a bookmark
 _LEASE_ENTRIES = 4096  # kept while reading; more than a leader accepts without committing them
 _RENEWALS = 4  # the earliest of so many counts, in case one client's clock is ahead
 
@@ -163,12 +166,54 @@ def first_index(names: Iterable[str]) -> int:
 class Needed:
     """The files to read, oldest segment first; `snap` is None when the log is read from its beginning.
 
-    `size` is the sum of their sizes in bytes.
+    `size` is the sum of their sizes in bytes. The first `skip` bytes of the first segment are not looked at.
     """
 
     segments: tuple[str, ...]
     snap: str | None
     size: int
+    skip: int = 0
+
+
+class Bookmark:
+    """Where the reading of a long log ended, so that the same log, or a copy of it, is read on from there.
+
+    etcd only appends to a WAL, and each record has a checksum of all before it. If the last record that was read is still
+    in its place, this is the same log. Damage to the part that was read goes unnoticed.
+    """
+
+    def __init__(self) -> None:
+        self._reader: _Reader | None = None
+
+    def unread(self, needed: Needed, wal: Mapping[str, int]) -> Needed | None:
+        """Return the part of `needed` that is still to be read; None if the bookmark is of no use for these files."""
+        reader = self._reader
+        if reader is None or reader.tail.segment not in needed.segments or needed.segments[0] not in reader.names:
+            return None
+        if not all(name in wal for name in reader.names):
+            return None
+        rest = needed.segments[needed.segments.index(reader.tail.segment) :]
+        return Needed(rest, needed.snap, needed.size, reader.tail.offset - len(reader.last_record))
+
+    def _read(self, needed: Needed, wal: Mapping[str, int], fetch: Fetch) -> Log:
+        if (rest := self.unread(needed, wal)) is not None and self._reader is not None:
+            try:
+                return self._finish(deepcopy(self._reader), rest, fetch)
+            except SnapshotUnusable:
+                raise
+            except FormatError:  # another log, or a damaged one: only all of it tells which
+                self._reader = None
+        return self._finish(_Reader(), needed, fetch)
+
+    def _finish(self, reader: _Reader, needed: Needed, fetch: Fetch) -> Log:
+        segments, snaps = fetch(needed)
+        reader.segments(segments, needed.segments[-1])
+        long = len(reader.names) > 1 or reader.tail.offset > _LONG
+        self._reader = deepcopy(reader) if long and reader.last_record else None
+        return reader.finish(list(snaps), False)
+
+
+Fetch = Callable[[Needed], tuple[Iterable[tuple[str, bytes]], Iterable[tuple[str, bytes]]]]
 
 
 def needed_files(wal: Mapping[str, int], snaps: Mapping[str, int], unusable: Iterable[str] = ()) -> Needed:
@@ -219,37 +264,29 @@ def _search(segments: Sequence[str], index: int) -> int | None:
     return next((at for at in reversed(range(len(segments))) if _name(segments[at])[1] <= index), None)
 
 
-def load_log(
-    wal: Mapping[str, int],
-    snaps: Mapping[str, int],
-    fetch: Callable[[Needed], tuple[Iterable[tuple[str, bytes]], Iterable[tuple[str, bytes]]]],
-) -> Log:
+def load_log(wal: Mapping[str, int], snaps: Mapping[str, int], fetch: Fetch, mark: Bookmark | None = None) -> Log:
     """Read a log through `fetch`, which is asked again when a .snap file turns out to be unusable.
 
     `wal` and `snaps` are as in `needed_files`; `fetch` returns (segments, snaps), each as (name, content). Where no .snap
-    will do, the newest snapshot record is the base, as for etcd 3.7: `Log.by_record`.
+    will do, the newest snapshot record is the base, as for etcd 3.7: `Log.by_record`. `mark` is used and moved on.
     Raises FormatError when the log proves nothing.
     """
+    mark = mark or Bookmark()
     unusable: dict[str, str] = {}
     while True:
         try:
             needed = needed_files(wal, snaps, unusable)
         except NoSnapshot as error:
             return _by_record(wal, fetch, error)
-        segments, contents = fetch(needed)
         try:
-            return read_log(segments, contents, last=needed.segments[-1])
+            return mark._read(needed, wal, fetch)
         except SnapshotUnusable as error:
             if error.snap in unusable or error.snap not in snaps:
                 raise
             unusable[error.snap] = error.reason
 
 
-def _by_record(
-    wal: Mapping[str, int],
-    fetch: Callable[[Needed], tuple[Iterable[tuple[str, bytes]], Iterable[tuple[str, bytes]]]],
-    why: NoSnapshot,
-) -> Log:
+def _by_record(wal: Mapping[str, int], fetch: Fetch, why: NoSnapshot) -> Log:
     """Read all segments. Raises `why` if none of their snapshot records is usable as the base either."""
     names = tuple(_contiguous(sorted(name for name in wal if parse_name(name))))
     segments, _ = fetch(Needed(names, None, sum(wal[name] for name in names)))
@@ -292,9 +329,7 @@ def read_log(
     FormatError when the log is damaged: in both cases with the file and offset.
     """
     reader = _Reader()
-    for name, data, is_last in with_last(segments, last):
-        reader.segment(name, data, is_last)
-        del data  # before the next one is fetched
+    reader.segments(segments, last)
     return reader.finish(list(snaps), partial or by_record, by_record)
 
 
@@ -393,19 +428,31 @@ class _Reader:
     tail: Tail = field(default_factory=lambda: Tail("", 0, 0))
     torn: Torn | None = None
     change_count: int = 0
+    last_record: bytes = b""
 
     # -- records
 
-    def segment(self, name: str, data: bytes, is_last: bool) -> None:
-        """Read one segment. This is the hot loop of the reader."""
-        sequence, __ = _name(name)
-        if self.names and sequence != _name(self.names[-1])[0] + 1:
-            raise FormatError(_("does not follow {names}", names=self.names[-1]), source=name)
-        self.names.append(name)
+    def segments(self, segments: Iterable[tuple[str, bytes]], last: str) -> None:
+        """Read segments. If this reader has read before, the first is the one in which it stopped."""
+        offset = self.tail.offset
+        for name, data, is_last in with_last(segments, last):
+            if not offset:
+                sequence, __ = _name(name)
+                if self.names and sequence != _name(self.names[-1])[0] + 1:
+                    raise FormatError(_("does not follow {names}", names=self.names[-1]), source=name)
+                self.names.append(name)
+            elif data[offset - len(self.last_record) : offset] != self.last_record:
+                raise FormatError(_("the checksum does not match"), source=name, offset=offset)
+            self.segment(name, data, is_last, offset)
+            offset = 0
+            del data  # before the next one is fetched
+
+    def segment(self, name: str, data: bytes, is_last: bool, offset: int) -> None:
+        """Read one segment from `offset` on. This is the hot loop of the reader."""
         view = memoryview(data)
         size = len(data)
         crc = self.crc
-        offset = 0
+        previous = offset - len(self.last_record) if offset else 0
         unpack, checksum = FRAME.unpack_from, rolling()
         torn: Torn | None = None
         while offset + 8 <= size:
@@ -444,10 +491,10 @@ class _Reader:
                 self.state_at = (name, body)
             elif kind != CRC:
                 self._other(name, kind, data[body : body + span], body)
-            offset = after
+            previous, offset = offset, after
         if torn is None:
             torn = check_end(name, data, offset, is_last)
-        self.crc = crc
+        self.crc, self.last_record = crc, data[previous:offset]
         self.tail = Tail(name, offset, crc)
         self.torn = torn
 

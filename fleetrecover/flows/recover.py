@@ -290,6 +290,7 @@ class _Run:
             self.means.clock,
             self.outcomes,
             handlers={**RECOVER, AssemblePair: assemble},
+            memory=self.means.memory,
         )
         applier.undoable = plan.undoable or plan.remedy is Remedy.START  # a start that fails leaves no quorum
         return applier

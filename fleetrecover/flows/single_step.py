@@ -109,6 +109,7 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
             means.sleep,
             means.clock,
             handlers=RECOVER,
+            memory=means.memory,
         )
         return tuple(applier.step(step) for step in chosen)
 

@@ -176,7 +176,8 @@ class Quarantine(Step):
     """Reset the copy in a container without a network, query it, record the proof and stop it.
 
     With `bump`, the revision is raised by that much once the reset has applied the log. With `shrinks`, the database
-    is compacted before that: afterwards it would take a write to allow a compaction, and NOSPACE allows none.
+    is compacted before that: afterwards it would take a write to allow a compaction, and NOSPACE allows none. With
+    `boots_once`, the bumped copy is not booted again: the final verification compares its hash instead.
     """
 
     words: ClassVar[str] = _("reset the copy in isolation")
@@ -190,16 +191,22 @@ class Quarantine(Step):
     ended: int = 0  # the term in which the original's log ends
     bump: int = 0
     shrinks: bool = False
+    boots_once: bool = False
 
     def explain(self, rt: Runtime) -> Explained:
         etcdctl = " ".join(rt.exec(self.container, (), ("etcdctl",)))
+        asked = f"{etcdctl} … endpoint health; endpoint status; member list"
+        stop = rt.stop(self.container).command.display
+        proves: tuple[str, ...] = (f"{asked}; endpoint hashkv", stop)
+        if self.boots_once:
+            proves = (f"{asked}; compact <its revision>; endpoint hashkv", stop, bump.patch_shown(self.paths, "booted"))
+        elif self.bump:
+            proves = (*bump_in_place(self, rt, self.container, "booted", rt.shown(self.spec)), *proves)
         commands = (
             actions.rename_part(self.paths, "work", "booted").command.display,
             rt.shown(self.spec),
             *([f"{etcdctl} … compact --physical <its revision>; defrag"] if self.shrinks else ()),
-            *(bump_in_place(self, rt, self.container, "booted", rt.shown(self.spec)) if self.bump else ()),
-            f"{etcdctl} … endpoint health; endpoint status; member list; endpoint hashkv",
-            rt.stop(self.container).command.display,
+            *proves,
             _("write {path}", path=self.paths.proof),
             actions.rename_part(self.paths, "booted", "reset").command.display,
             rt.remove(self.container, self.paths.run).command.display,

@@ -564,7 +564,7 @@ def _ahead(reader: NodeReader, memory: ReadCache, root: str, files: Sequence[pro
     apart = _apart(root, files)
     if memory.of(reader, root, apart) is not None:
         return ()
-    first = first_files(files)
+    first = first_files(files, memory.bookmark(reader.host.name))
     if posixpath.join(root, "snap", "db") in {file.path for file in files}:
         first = (*first, database_head(posixpath.join(root, "snap", "db")))
     return (*stamped(root, apart), *first)
@@ -580,13 +580,15 @@ def _read_evidence(
         parts = ("log", "log_problem", "received", "db", "db_problem")
         return replace(node, **{part: getattr(known, part) for part in parts})
     before = reader.read(probes.stamps(root, apart))
-    seen = _read_files(reader, node, root, files)
+    seen = _read_files(reader, node, root, files, memory.bookmark(node.name))
     memory.keep(seen, before)
     return seen
 
 
-def _read_files(reader: NodeReader, node: NodeFacts, root: str, files: Sequence[probes.WalFile]) -> NodeFacts:
-    log, bad = reader.tried("its WAL", lambda: read_remote_log(reader, files), named=False)
+def _read_files(
+    reader: NodeReader, node: NodeFacts, root: str, files: Sequence[probes.WalFile], mark: wal.Bookmark
+) -> NodeFacts:
+    log, bad = reader.tried("its WAL", lambda: read_remote_log(reader, files, mark), named=False)
     if bad is not None:
         absent = not any(file.path.endswith(".wal") for file in files)
         bad = Problem("missing", _("no WAL there")) if absent else Problem("corrupt", bad.message)

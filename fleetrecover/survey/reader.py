@@ -14,6 +14,7 @@ from fleetrecover.commands.base import NOT_RUN, SIGNALLED, TIMED_OUT, Probe
 from fleetrecover.errors import FormatError, OddAnswer
 from fleetrecover.etcd import bbolt
 from fleetrecover.etcd.salvage import Salvaged
+from fleetrecover.etcd.wal import Bookmark
 from fleetrecover.facts import NodeFacts, Problem, Survey
 from fleetrecover.language import _
 from fleetrecover.model import Command, Host, Result, Transport
@@ -122,6 +123,7 @@ class ReadCache:
     responded: set[str] = field(default_factory=set, kw_only=True)  # hosts whose etcd has responded so far
     checked: dict[Hashable, str] = field(default_factory=dict, kw_only=True)  # results of full database checks
     paired: dict[Hashable, tuple[Salvaged | None, tuple[str, ...]]] = field(default_factory=dict, kw_only=True)
+    _marks: dict[str, Bookmark] = field(default_factory=dict, kw_only=True)
     _by_the_way: dict[str, dict[Command, Result]] = field(default_factory=dict)
     _steady: dict[str, tuple[dict[Command, Result], float]] = field(default_factory=dict)
     _given: dict[str, tuple[dict[Command, Result], float]] = field(default_factory=dict)
@@ -132,6 +134,11 @@ class ReadCache:
     _lock: threading.Lock = field(default_factory=threading.Lock)
     places: Mapping[str, tuple[str, str]] = field(default_factory=dict)
     """The data and WAL directories of hosts that have no etcd definition to name them."""
+
+    def bookmark(self, name: str) -> Bookmark:
+        """Return where the reading of a node's WAL ended."""
+        with self._lock:
+            return self._marks.setdefault(name, Bookmark())
 
     def likely(self, name: str, *, logs: bool) -> tuple[Command, ...]:
         """Return the commands that the next survey will send to an unchanged node, with or without logs."""

@@ -25,6 +25,8 @@ FUTURE = "future revision"
 """Part of etcd's error for a revision that it does not have yet (mvcc.ErrFutureRev)."""
 COMPACTED = "has been compacted"
 """Part of etcd's error for a compacted revision (mvcc.ErrCompacted). If that is the current one, `hashkv 0` still works."""
+_HASHED_TOGETHER = 256 << 20
+"""Larger databases are hashed one at a time, because a member applies no write while it hashes."""
 
 __all__ = ["expectation", "foretell", "take_hashes", "verify", "whole_fleet"]
 
@@ -81,9 +83,12 @@ def take_hashes(
         """Hash the keys instead: during an upgrade from 3.2, only some members support `hashkv`."""
         return _hash(survey.fleet, asked[host.name], NodeReader(host, transport), revision, of_keys=True)
 
-    found = look_at([node.host for node in asked.values()], one)
+    hosts = [node.host for node in asked.values()]
+    large = any(said.db_size > _HASHED_TOGETHER for said in survey.serving)
+    turns = [[host] for host in hosts] if large else [hosts]
+    found = {name: hashed for turn in turns for name, hashed in look_at(turn, one).items()}
     if len({hashed.compact_revision == OF_KEYS for hashed in found.values() if isinstance(hashed, HashKV)}) > 1:
-        found = look_at([node.host for node in asked.values()], by_keys)
+        found = look_at(hosts, by_keys)
     behind = tuple(name for name, hashed in found.items() if hashed is False)
     return Hashes(revision, {name: _pair(hashed) for name, hashed in found.items()}, behind, _pair(then[-1]))
 

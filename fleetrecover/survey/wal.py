@@ -18,7 +18,7 @@ from fleetrecover.language import _
 from fleetrecover.survey.reader import NodeReader
 
 
-def first_files(files: Sequence[probes.WalFile]) -> tuple[Probe[Any], ...]:
+def first_files(files: Sequence[probes.WalFile], mark: wal.Bookmark | None = None) -> tuple[Probe[Any], ...]:
     """Return the first probes for reading a log: its first segment, and the snapshot before it."""
     by_name = {posixpath.basename(file.path): file for file in files}
     try:
@@ -26,7 +26,9 @@ def first_files(files: Sequence[probes.WalFile]) -> tuple[Probe[Any], ...]:
         check_log_size(needed, _sizes(by_name)[0])
     except FormatError:
         return ()
-    return tuple(probes.wal_file(by_name[name].path) for name in (needed.segments[0], needed.snap) if name)
+    needed = (mark.unread(needed, _sizes(by_name)[0]) if mark else None) or needed
+    first = ((needed.segments[0], needed.skip), (needed.snap, 0))
+    return tuple(probes.wal_file(by_name[name].path, skip) for name, skip in first if name)
 
 
 def received(paths: Iterable[str]) -> tuple[int, ...]:
@@ -41,17 +43,17 @@ def _sizes(by_name: Mapping[str, probes.WalFile]) -> tuple[dict[str, int], dict[
     return segments, {name: file.size for name, file in by_name.items() if name.endswith(".snap")}
 
 
-def read_remote_log(reader: NodeReader, files: Sequence[probes.WalFile]) -> wal.Log:
-    """Fetch the segments since the newest usable snapshot, and read them. Raises FormatError."""
+def read_remote_log(reader: NodeReader, files: Sequence[probes.WalFile], mark: wal.Bookmark | None = None) -> wal.Log:
+    """Fetch the segments since the newest usable snapshot, or since `mark`, and read them. Raises FormatError."""
     by_name = {posixpath.basename(file.path): file for file in files}
     segments, snaps = _sizes(by_name)
     if not segments:
         raise FormatError(_("there is no WAL"), source="member/wal")
 
-    def content(names: Sequence[str]) -> Generator[tuple[str, bytes], None, None]:
+    def content(names: Sequence[str], skip: int = 0) -> Generator[tuple[str, bytes], None, None]:
         """Fetch and yield one file at a time. Only one log is parsed at a time, to bound memory."""
         for name in names:
-            probe = probes.wal_file(by_name[name].path)
+            probe = probes.wal_file(by_name[name].path, skip if name == names[0] else 0)
             with _RECEIVING:
                 [result] = reader.batch([probe])
             with _READING:
@@ -61,13 +63,14 @@ def read_remote_log(reader: NodeReader, files: Sequence[probes.WalFile]) -> wal.
     with ExitStack() as asked:
 
         def fetch(needed: wal.Needed) -> tuple[Iterable[tuple[str, bytes]], Iterable[tuple[str, bytes]]]:
+            asked.close()  # an earlier attempt may have stopped within a file
             check_log_size(needed, segments)
-            files = content(needed.segments), content([needed.snap] if needed.snap else [])
+            files = content(needed.segments, needed.skip), content([needed.snap] if needed.snap else [])
             for each in files:
                 asked.enter_context(closing(each))  # the parser may stop early
             return files
 
-        return wal.load_log(segments, snaps, fetch)
+        return wal.load_log(segments, snaps, fetch, mark)
 
 
 _RECEIVING = threading.BoundedSemaphore(bounds.SEGMENTS_AT_ONCE)

@@ -6,12 +6,13 @@ import gzip
 import json
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.apply import reset
+from fleetrecover.apply import bump, reset
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.isolation import await_proof
 from fleetrecover.apply.seed_source import BootResult
@@ -123,6 +124,33 @@ def test_the_raised_commit_is_read_back(
         return
     with pytest.raises(CommandFailed, match="expected term 3, index and commit 60"):
         work.do(step)
+
+
+@pytest.mark.parametrize(
+    ("version", "keys", "stopped_at", "patches", "boots"),
+    [
+        pytest.param("3.5.16", 3, 41, 1, 0, id="hashed"),
+        pytest.param("3.5.9", 3, 41, 0, 0, id="the member could not be asked for the hash"),
+        pytest.param("3.5.16", 0, 41, 0, 0, id="no key"),
+        pytest.param("3.5.16", 3, 42, 0, 1, id="a lease expired after the hash"),
+    ],
+)
+def test_a_copy_is_bumped_without_a_second_boot_only_if_its_hash_will_hold(
+    tmp_path, monkeypatch, version, keys, stopped_at, patches, boots
+):
+    patched, booted = [], []
+    monkeypatch.setattr(bump, "_database", lambda *_: (None, SimpleNamespace(revision=stopped_at)))
+    monkeypatch.setattr(bump, "_patch", lambda *arguments: patched.append(arguments))
+    said = {
+        "endpoint-status": status().replace(b"3.4.23", version.encode()),
+        "key-count": json.dumps({"header": {"revision": 41}, "count": keys}).encode(),
+        "hashkv": hashed(41),
+        "*": b"",
+    }
+    step = replace(QUARANTINE, bump=1000, boots_once=True)
+    proof = bump.bump_hashed(applier(tmp_path, {"etcd1": answers(**said)}), step, lambda: booted.append(1))
+    assert (len(patched), len(booted)) == (patches, boots)
+    assert (proof and (proof.served, proof.compact_revision, proof.hash)) == ((1041, 1041, 7) if patches else None)
 
 
 # --- members ---

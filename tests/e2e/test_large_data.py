@@ -3,18 +3,22 @@
 from __future__ import annotations
 
 import json
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, suppress
 
 import pytest
 
-from fleetrecover.lab.client import encode
+from fleetrecover.lab.client import EtcdFailed, encode
 from tests.e2e.outages import assert_whole, lose_most
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
 
 
-def large_outage(fleet, version):
+def large_outage(fleet, version, past=lambda lab: None):
     """Lose two disks of a cluster with 40 MB, above the sizes up to which data is relayed and values are compared."""
     lab, tool = fleet(3, version)
+    past(lab)
     connection = lab.client().connect("etcd1")
     for number in range(40):
         connection.request("POST", "/v3/kv/put", {"key": encode(f"/large/{number}"), "value": encode("x" * 10**6)})
@@ -54,3 +58,32 @@ def test_a_receiver_whose_certificate_names_another_address_is_served_through_th
         [wrong],
     )
     assert_whole(lab, tool, acknowledged)
+
+
+def compacted_with_leases(lab):
+    client = lab.client()
+    client.fill("/gone/", 10)
+    client.compact()
+    client.delete("/gone/")
+    for value in "ab":
+        client.put("/twice", value)
+    with closing(client.connect("etcd1")) as connection:
+        lease = connection.request("POST", "/v3/lease/grant", {"TTL": 3600})["ID"]
+        connection.request("POST", "/v3/kv/put", {"key": encode("/leased"), "value": encode("x"), "lease": lease})
+
+
+@pytest.mark.parametrize("version", ["3.5.16", *(pytest.param(v, marks=pytest.mark.slow) for v in ("3.6.14", "3.7.1"))])
+def test_a_reset_boots_the_copy_once_and_the_serving_member_confirms_its_hash(fleet, version):
+    lab, tool, acknowledged, survivor, _ = large_outage(fleet, version, compacted_with_leases)
+    with ThreadPoolExecutor(1) as pool:
+        running, written = pool.submit(tool.recover, lab.name, "--method", "reset"), 0
+        while not running.done():
+            with suppress(EtcdFailed):
+                written = lab.client(timeout=1).put("/meanwhile", "x", survivor)
+            time.sleep(0.5)
+    done = running.result().document
+    served = done["revision_before"] + done["revision"]["bump"]
+    assert written > served
+    assert f"the hash at {served} matches the survivor's" in json.dumps(done)
+    assert commands_sent(tool, "run etcd-quarantine-" + done["run"]) == [survivor]
+    assert_whole(lab, tool, acknowledged | {"/twice": "b", "/leased": "x"})

@@ -476,3 +476,19 @@ def test_a_damaged_element_is_told_at_its_place_in_the_file_or_at_none(inline: b
     with pytest.raises(FormatError, match="reaches over the end") as caught:
         bbolt.read_facts(Recorder(bytes(data)))
     assert caught.value.offset == (None if inline else element)
+
+
+def test_a_live_database_is_not_followed_through_pages_that_a_commit_has_reused() -> None:
+    """The stale root leads to thousands of rows under the name of a small bucket."""
+    small = {b"key": {}, b"meta": {b"consistent_index": (6).to_bytes(8, "big")}}
+    stale = DbWriter().build(small | {b"authUsers": {revision(n): b"x" * 400 for n in range(3000)}})
+    fresh, asked = DbWriter().build(small, txid=8), []
+
+    def read(ranges: Sequence[tuple[int, int]]) -> list[bytes]:
+        asked.append(len(ranges))
+        committed = len(asked) > 1 and ranges[0][0] == 0
+        read.data = fresh if committed else getattr(read, "data", stale)
+        return [read.data[offset : offset + size] for offset, size in ranges]
+
+    facts = bbolt.read_facts(read)
+    assert (facts.txid, facts.stable) == (8, True) and max(asked) < 20

@@ -1,4 +1,4 @@
-# Sends the file $f without its preallocated zeros.
+# Sends the file $f without its first $skip bytes and its preallocated zeros.
 size=$(stat -c %s "$f")
 only_zeros() {
   cmp -s -n "$2" "$f" /dev/zero "$1" 0 2>/dev/null
@@ -34,12 +34,17 @@ elif ! only_zeros $end $((written - end)); then
 fi
 end=$((end + FR_ZEROS))
 [ "$end" -le "$size" ] || end=$size
+[ "$skip" -le "$end" ] || skip=$end
+content() {
+  if [ "$skip" = 0 ]; then head -c "$1" "$f"; else tail -c +$((skip + 1)) "$f" | head -c "$1"; fi
+}
+much=$((end - skip))
 packs() {
-  [ "$end" -gt 65536 ] && command -v gzip >/dev/null || return 1
-  [ "$end" -le 1048576 ] || [ "$(head -c 262144 "$f" | gzip -1 -c | wc -c)" -lt 131072 ]
+  [ "$much" -gt 65536 ] && command -v gzip >/dev/null || return 1
+  [ "$much" -le 1048576 ] || [ "$(content 262144 | gzip -1 -c | wc -c)" -lt 131072 ]
 }
 if packs; then
-  head -c "$end" "$f" | gzip -1 -c && echo "$size $end gzip" >&2
+  content "$much" | gzip -1 -c && echo "$size $end gzip" >&2
 else
-  head -c "$end" "$f" && echo "$size $end raw" >&2
+  content "$much" && echo "$size $end raw" >&2
 fi

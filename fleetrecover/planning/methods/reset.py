@@ -17,6 +17,8 @@ from fleetrecover.cluster.alarms import NOSPACE, alarms_of
 from fleetrecover.cluster.interrupted import post_reset_membership
 from fleetrecover.cluster.members import ClusterMember, members_of
 from fleetrecover.cluster.placement import changes, misplaced
+from fleetrecover.cluster.versions import hashes_compacted, version_of
+from fleetrecover.commands.bump import WITH_VALUES
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import FleetRecoverError, Refused
 from fleetrecover.etcd.log import Log
@@ -220,6 +222,7 @@ def _isolated_reset(
         extra={"snapshot-count": "1"},
     )
     revision = node.db.revision if node.db is not None else 0
+    large = node.db is not None and node.db.size > WITH_VALUES  # a second boot and two listings would take seconds
     return Quarantine(
         node.name,
         paths,
@@ -231,4 +234,5 @@ def _isolated_reset(
         log.last.term,
         ctx.bump,
         NOSPACE in alarms_of([node]),
+        bool(ctx.bump) and large and hashes_compacted(version_of(ctx.survey, node)),
     )

@@ -19,7 +19,7 @@ free=$(df -Pk /d.keep/r1 | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[
 case $free in ""|*[!0-9]*) free=unknown ;; esac
 if [ "$free" = unknown ] || [ "$free" -lt 1028 ]; then echo "1028 KiB needed, $free KiB free in" /d.keep/r1 >&2; exit 69; fi
 mkdir /d.keep/r1/partial
-copy() { cp -a --reflink=auto "$1" "$2" 2>/dev/null || { rm -rf -- "$2"; cp -a "$1" "$2"; }; diff -rq "$1" "$2" >&2 || exit 70; }
+copy() { cp -a --reflink=auto "$1" "$2" 2>/dev/null || { rm -rf -- "$2"; cp -a "$1" "$2"; }; sync -f "$2" >/dev/null 2>&1 & diff -rq "$1" "$2" >&2 || exit 70; }
 copy /d.keep/r1/original/member /d.keep/r1/partial/member
 owner=$(stat -L -c %u:%g /d)
 [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ] || { chown "$owner" /d.keep/r1/partial && [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial >&2; exit 1; }
@@ -320,7 +320,7 @@ free=$(df -Pk /d.keep/r1 | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[
 case $free in ""|*[!0-9]*) free=unknown ;; esac
 if [ "$free" = unknown ] || [ "$free" -lt 1028 ]; then echo "1028 KiB needed, $free KiB free in" /d.keep/r1 >&2; exit 69; fi
 mkdir /d.keep/r1/partial
-copy() { cp -a --reflink=auto "$1" "$2" 2>/dev/null || { rm -rf -- "$2"; cp -a "$1" "$2"; }; diff -rq "$1" "$2" >&2 || exit 70; }
+copy() { cp -a --reflink=auto "$1" "$2" 2>/dev/null || { rm -rf -- "$2"; cp -a "$1" "$2"; }; sync -f "$2" >/dev/null 2>&1 & diff -rq "$1" "$2" >&2 || exit 70; }
 copy /d.keep/r1/original/member /d.keep/r1/partial/member
 [ ! -L /d.keep/r1/wal-of-original ] || [ "$(readlink /d.keep/r1/wal-of-original)" = /fast/wal.fleetrecover/r1/original ] || exit 74
 rm -rf -- /d.keep/r1/partial/member/wal
@@ -901,7 +901,7 @@ set -eu
 umask 077
 rm -rf -- /d.keep/r1/partial /d.keep/r1/work /d.keep/r1/booted
 mkdir /d.keep/r1/partial
-copy() { cp -a --reflink=always "$1" "$2" || { rm -rf -- /d.keep/r1/partial/member; exit 73; }; diff -rq "$1" "$2" >&2 || exit 70; }
+copy() { cp -a --reflink=always "$1" "$2" || { rm -rf -- /d.keep/r1/partial/member; exit 73; }; sync -f "$2" >/dev/null 2>&1 & diff -rq "$1" "$2" >&2 || exit 70; }
 copy /d.keep/r1/original/member /d.keep/r1/partial/member
 owner=$(stat -L -c %u:%g /d)
 [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ] || { chown "$owner" /d.keep/r1/partial && [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial >&2; exit 1; }
@@ -1248,7 +1248,7 @@ free=$(df -Pk /d.keep/r1 | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[
 case $free in ""|*[!0-9]*) free=unknown ;; esac
 if [ "$free" = unknown ] || [ "$free" -lt 1028 ]; then echo "1028 KiB needed, $free KiB free in" /d.keep/r1 >&2; exit 69; fi
 mkdir /d.keep/r1/partial
-copy() { cp -a --reflink=auto "$1" "$2" 2>/dev/null || { rm -rf -- "$2"; cp -a "$1" "$2"; }; diff -rq "$1" "$2" >&2 || exit 70; }
+copy() { cp -a --reflink=auto "$1" "$2" 2>/dev/null || { rm -rf -- "$2"; cp -a "$1" "$2"; }; sync -f "$2" >/dev/null 2>&1 & diff -rq "$1" "$2" >&2 || exit 70; }
 copy /d.keep/r1/original/member /d.keep/r1/partial/member
 owner=$(stat -L -c %u:%g /d)
 [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ] || { chown "$owner" /d.keep/r1/partial && [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial >&2; exit 1; }

@@ -136,7 +136,7 @@ no
 
 === wal_file
 wal-file: at most 600.0 s, 269484032 bytes, exit codes 0
-f=/f FR_ZEROS=65536
+f=/f skip=0 FR_ZEROS=65536
 … wal-file.sh
 
 === work_dir
