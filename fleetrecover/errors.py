@@ -149,6 +149,11 @@ class RemoteError(FleetRecoverError):
         self.reason = message
 
 
+def without_host(host: str, message: str) -> str:
+    """Return a message without the host that RemoteError puts first. Surveys and plans store only the whole text."""
+    return message.removeprefix(f"{host}: ")
+
+
 class Unreachable(RemoteError):
     """No connection could be made, or it was lost before anything was sent."""
 

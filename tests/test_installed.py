@@ -24,6 +24,7 @@ PYTHON = f"python3.{sys.version_info[1]}"
 BARE = (PYTHON, "dpkg", "dash", "libc-bin", "coreutils", "diffutils")
 """What a Debian with nothing on it but that Python has, as far as dpkg and we need it."""
 INVENTORY = 'cluster = "p"\n[[hosts]]\nname = "a"\naddress = "127.0.0.1"\nport = 1\n'
+SCRIPTS = {each.name for each in ROOT.glob("fleetrecover/commands/scripts/*")}
 
 pytestmark = pytest.mark.slow
 
@@ -100,6 +101,7 @@ def test_the_debian_package_in_a_clean_root_without_network(clean_root: Path) ->
         "copyright",
     ):
         assert f"/{path}\n" in listed
+    assert all(f"/commands/scripts/{name}\n" in listed for name in SCRIPTS)
     assert inside("dpkg", "-r", "fleetrecover").returncode == 0
     assert not list(clean_root.glob("usr/**/*fleetrecover*")), "it goes without a trace"
 
@@ -132,6 +134,7 @@ def test_the_wheel_is_complete_with_the_oldest_declared_versions(tmp_path):
         return done.stdout
 
     [example] = venv.glob("lib/*/site-packages/fleetrecover/hosts.example.toml")
+    assert {each.name for each in example.parent.glob("commands/scripts/*")} == SCRIPTS
     assert "etcd1" in run("fleetrecover", "--inventory", example, "hosts")
     assert "--survivor" in run("fleetrecover", "recover", "--help")
     assert run("fleetrecover", "--lang", "zh", "--help").startswith("用法：")

@@ -9,6 +9,7 @@ from rich.console import Console
 from fleetrecover.cluster.bumps import without_bumps
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.result import Diagnosis
+from fleetrecover.errors import without_host
 from fleetrecover.facts import RESEED, Survey
 from fleetrecover.language import _, counted, formatted, joined, term
 from fleetrecover.planning.plan import Plan
@@ -62,10 +63,7 @@ def consequences(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> list[tuple
         (_("Downtime"), [downtime(survey, plan)]),
         *_salvage(survey, plan),
         (_("Changes"), [_changes(plan)]),
-        *(
-            (_("Left out"), [formatted("{}: {}", name, why.removeprefix(f"{name}: "))])
-            for name, why in plan.left_out.items()
-        ),
+        *((_("Left out"), [formatted("{}: {}", name, without_host(name, why))]) for name, why in plan.left_out.items()),
         *((_("Note"), [note]) for note in plan.notes),
         (_("Rollback"), [_rollback(plan)]),
     ]

@@ -17,6 +17,7 @@ from fleetrecover.diagnosis.advice import missing_permission, permission_advice
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.supervisors import unit_findings
 from fleetrecover.diagnosis.verification import Verification
+from fleetrecover.errors import without_host
 from fleetrecover.facts import Certificate, NodeFacts, Survey
 from fleetrecover.language import Translated, _, counted, formatted, joined, padded, term
 from fleetrecover.model import Fleet
@@ -124,7 +125,7 @@ def _more(survey: Survey, node: NodeFacts) -> str:
         formatted("{} {}", called(survey, node, container), manager.what)
         for container, manager in supervised_elsewhere(node)
     ]
-    words += [finding.message.removeprefix(f"{node.name}: ") for finding in unit_findings(survey, node)]
+    words += [without_host(node.name, finding.message) for finding in unit_findings(survey, node)]
     words += _stands_on(node)
     kept = [(keep.run if keep.closed else _("{run} (open)", run=keep.run)) for keep in node.keeps]
     return joined("; ", [*words, *([_("backups of {kept}", kept=joined(", ", kept))] if kept else [])])
@@ -187,7 +188,7 @@ def print_plan(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *
                 if told:
                     prose(out, told, first=formatted("        {:7} ", word + ":"), then=" " * 16)
     for name, why in plan.left_out.items():
-        prose(out, _("Left out: {name}: {reason}", name=name, reason=_unprefixed(name, why)))
+        prose(out, _("Left out: {name}: {reason}", name=name, reason=without_host(name, why)))
     for note in plan.notes:
         prose(out, _("Note: {note}", note=note))
     print_all(out, plan.lost_objects)
@@ -392,11 +393,6 @@ def print_facts(out: Console, title: str, rows: Sequence[tuple[str, str]]) -> No
         prose(out, formatted("{}  {}", padded(name, width), value), first="  ", then=" " * (width + 4))
 
 
-def _unprefixed(node: str, message: str) -> str:
-    """Return a message without its leading node name."""
-    return message.removeprefix(f"{node}: ")
-
-
 class ConsoleEvents:
     """Prints the progress of a run on stderr: one line for each stage, or with `verbose` one for each step."""
 
@@ -445,7 +441,7 @@ class ConsoleEvents:
         name = name_of(step)
         if outcome.error is not None:
             self._tell(
-                "✗", formatted("{}: {}: {}", step.node, name, _unprefixed(step.node, outcome.error.message)), "red"
+                "✗", formatted("{}: {}: {}", step.node, name, without_host(step.node, outcome.error.message)), "red"
             )
         elif not counted_in_stage:
             detail = formatted(": {}", outcome.detail) if outcome.detail else ""

@@ -23,7 +23,7 @@ from fleetrecover._compat import keep_old_names
 from fleetrecover.language import _, counted, formatted
 from fleetrecover.language import told as heard
 from fleetrecover.report.progress import place_of
-from fleetrecover.report.waits import Picture, Wait, Waits, seconds_left
+from fleetrecover.report.waits import ANSWERED, Picture, Wait, Waits, seconds_left
 from fleetrecover.steps import Stage
 from fleetrecover.steps.labels import limit_text, name_of
 from fleetrecover.util.text import visible
@@ -115,14 +115,17 @@ def _line(node: str, found: Picture, now: float, *, stepping: bool) -> Line:
 
 def _idle(node: str, found: Picture, *, stepping: bool) -> str:
     """Describe an idle node: its last response, or its progress in the current stage."""
+    last = found.last.get(node, "")
     if not stepping or found.stage is None:
-        return found.last.get(node, "").removeprefix("it ")
+        return last
     if node in found.failed:
         return _("failed: see above")
     left = [step for step in found.stage.steps if step.node == node][found.ended.get(node, 0) :]
     if left:
         return _("queued: {name}", name=name_of(left[0]))
-    return _("done") if node in found.ended else found.last.get(node, "").removeprefix("it ").replace("answered", "")
+    if node in found.ended:
+        return _("done")
+    return "" if last == ANSWERED else last
 
 
 def _since(seconds: float, limit: float | None) -> tuple[str, ...]:

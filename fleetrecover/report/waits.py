@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 QUIET = frozenset({"beat", "release-hold"})
 """Background commands, which are never reported as waits."""
-ANSWERED = _("it answered")
+ANSWERED = _("answered")
 
 
 @dataclass

@@ -101,12 +101,12 @@ def test_a_deleted_namespace_comes_back_under_a_running_kubernetes(fleet):
     assert refused.code == 20 and "still terminating" in refused.err
 
 
+@SLOW
 @pytest.mark.parametrize(
     ("runtime", "etcd"),
     [
-        ("docker", "3.4.23"),
-        *(pytest.param("docker", each, marks=SLOW) for each in ("3.5.16", "3.6.14", "3.7.1")),
-        *(pytest.param(each, "3.5.16", marks=SLOW) for each in ("podman", "systemd", "static-pod", "k3s")),
+        *(("docker", each) for each in ("3.4.23", "3.5.16", "3.6.14", "3.7.1")),
+        *((each, "3.5.16") for each in ("podman", "systemd", "static-pod", "k3s")),
     ],
 )
 def test_deleted_keys_come_back_and_nothing_is_overwritten(fleet, tmp_path, runtime, etcd):
@@ -146,6 +146,7 @@ def test_deleted_keys_come_back_and_nothing_is_overwritten(fleet, tmp_path, runt
     assert "/app/secret" in tool.run("report", "--last").out
 
 
+@SLOW
 def test_a_moment_before_the_wal_is_refused_and_taken_from_the_snapshot_alone(fleet):
     lab, tool = fleet(1, "3.5.16")
     written = lab.client().fill("/app/", 20)

@@ -31,6 +31,7 @@ def commands_sent(tool, name):
     return sorted(line["node"] for line in lines if line["event"] == "command" and line["name"] == name)
 
 
+@pytest.mark.slow
 def test_the_data_goes_from_host_to_host(fleet):
     lab, tool, acknowledged, _, lost = large_outage(fleet, "3.5.16")
     ran = tool.recover(lab.name)

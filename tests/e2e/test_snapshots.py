@@ -70,7 +70,8 @@ def test_everything_lost(fleet: Fleet, version: str, tmp_path: Path) -> None:
     assert tool.run("verify", "--json").code == 0
 
 
-@pytest.mark.parametrize("version", [pytest.param("3.4.23", marks=pytest.mark.slow), "3.5.30"])
+@pytest.mark.slow
+@pytest.mark.parametrize("version", ["3.4.23", "3.5.30"])
 def test_a_database_without_a_log_is_restored_by_the_line_that_is_said(fleet: Fleet, version: str) -> None:
     """Two disks are lost, and the log on the third is damaged: typed as it stands, the line brings everything back.
 

@@ -52,15 +52,9 @@ def lose_two(lab: Lab) -> tuple[dict[str, str], str, list[str]]:
     return lose_two_at_rest(lab, "systemctl disable etcd 2>/dev/null", "systemctl enable etcd 2>/dev/null")
 
 
-@pytest.mark.parametrize(
-    ("method", "version"),
-    [
-        ("reset", "3.4.23"),
-        pytest.param("reseed", "3.5.30", marks=pytest.mark.slow),
-        pytest.param("reset", "3.5.30", marks=pytest.mark.slow),
-        pytest.param("reseed", "3.4.23", marks=pytest.mark.slow),
-    ],
-)
+@pytest.mark.slow
+@pytest.mark.parametrize("version", ["3.4.23", "3.5.30"])
+@pytest.mark.parametrize("method", ["reset", "reseed"])
 def test_two_disks_of_three_are_lost(fleet: Fleet, method: str, version: str) -> None:
     """Whole, nothing lost, every definition as it was, whole again after a power cut, and taken back byte for byte."""
     lab, tool = fleet(3, version, runtime="systemd")

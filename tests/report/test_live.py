@@ -43,13 +43,13 @@ def test_a_look_says_who_has_answered_and_how_long_the_others_may_take() -> None
 def test_a_step_stands_below_its_stage_which_has_its_number_in_the_plan() -> None:
     step = Wait("etcd1", "", 0.0, step="stop and fence etcd", limit=90.0)
     asking = asked("etcd3", 0.0)  # who is asked while steps go on is asked for their sake
-    last = {"etcd3": "it gave no answer"}
+    last = {"etcd3": "no response"}
     found = Picture((step, asking), last, ("hold", "fence"), STAGE, {"etcd2": 1})
     assert frame(HOSTS, found, 65.0, (80, 24)) == [
         "2 of 2: Fence every node: 1 of 2 steps done",
         "  etcd1  stop and fence etcd  1 min 5 s of at most 90 s",
         "  etcd2  done",
-        "  etcd3  gave no answer",
+        "  etcd3  no response",
     ]
     waiting = Picture((step,), {}, (), STAGE, {}, frozenset({"etcd3"}))
     assert frame(HOSTS, waiting, 5.0, (80, 24))[2:] == [

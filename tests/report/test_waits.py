@@ -50,7 +50,7 @@ def test_what_is_over_in_a_moment_is_not_told() -> None:
     told = Told()
     key = told.waits.begin("etcd1", "no answer yet")
     assert told.after(limits.TELL_AFTER - 0.1) == []
-    told.waits.end(key, "it answered")
+    told.waits.end(key, "answered")
     assert told.after(60) == []
 
 
@@ -59,8 +59,8 @@ def test_verbose_output_reports_when_a_slow_node_answered() -> None:
     key = told.waits.begin("etcd1", "no answer yet")
     assert told.after(limits.TELL_AFTER) == ["   … etcd1: no answer yet"]
     assert len(told.after(10)) == 1
-    told.waits.end(key, "it answered")
-    assert told.lines[1:] == ["   · etcd1: it answered after 12.0 s"]
+    told.waits.end(key, "answered")
+    assert told.lines[1:] == ["   · etcd1: answered after 12.0 s"]
 
 
 def test_a_long_copy_is_reported_with_its_bytes_and_the_time_left(monkeypatch, tmp_path) -> None:
@@ -141,7 +141,7 @@ def test_a_node_that_takes_its_time_is_named_with_the_limits() -> None:
     patient.batch(HOST, [Command("machine", "", timeout=20), Command("containers", "", timeout=30)])
     assert told.lines == [
         "   … etcd1: still collecting state: machine, containers, timeout 50 s (at most 10 s for a connection)",
-        "   · etcd1: it answered after 3.0 s",
+        "   · etcd1: answered after 3.0 s",
     ]
     told.lines.clear()
     patient.upload(HOST, Command("load", "", timeout=60), io.BytesIO(b"x"))

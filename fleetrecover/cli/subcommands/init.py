@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from fleetrecover.cli.context import connected, print_json, say, say_wait, settings
-from fleetrecover.errors import InputError, Undetermined
+from fleetrecover.errors import InputError, Undetermined, without_host
 from fleetrecover.language import _, counted, formatted
 
 if TYPE_CHECKING:
@@ -100,7 +100,7 @@ def _without_scheme(origin: str) -> tuple[str, bool]:
 def not_reached(origin: str, node: NodeFacts) -> Undetermined:
     """Return the error for a node that could not be surveyed, with the same message and hint as in `diagnose`."""
     problem = node.problem
-    said = problem.message.removeprefix(f"{node.name}: ") if problem else _("it could not be queried")
+    said = without_host(node.name, problem.message) if problem else _("it could not be queried")
     return Undetermined(
         formatted("{}: {}", origin, said),
         hint=(problem.hint if problem else None) or _("check that `ssh` can reach it"),

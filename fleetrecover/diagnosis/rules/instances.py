@@ -28,6 +28,7 @@ from fleetrecover.diagnosis.advice import engine_advice, no_container, to_copy_o
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity, type_of
 from fleetrecover.diagnosis.rules.supervisors import manager_findings
 from fleetrecover.diagnosis.suggestions import OnHost, suggest
+from fleetrecover.errors import without_host
 from fleetrecover.facts import FORBIDDEN, IN_CONTAINER, Container, NodeFacts, Problem, SupervisorKind, Survey
 from fleetrecover.language import N_, _, formatted, joined
 from fleetrecover.runtime import KINDS, kind_of, manual, named_by_unit, runtime_of
@@ -86,7 +87,7 @@ def _reachable_findings(survey: Survey, node: NodeFacts) -> list[Finding]:
     found: list[Finding] = []
     name = own_name(survey, node)
     if node.cli_version is None:
-        problem = node.cli_problem.message.removeprefix(f"{node.name}: ") if node.cli_problem else _("no answer")
+        problem = without_host(node.name, node.cli_problem.message) if node.cli_problem else _("no answer")
         cli = runtime_of(survey.fleet, node.host).cli
         found.append(RUNTIME_DOWN.on(node.name, cli=cli, problem=problem, advice=engine_advice(survey, node)))
     elif own_container(survey, node) is None:

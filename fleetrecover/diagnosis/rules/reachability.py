@@ -19,7 +19,7 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.advice import by_etcdctl, engine_advice, to_stop
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import Rerun, suggest
-from fleetrecover.errors import InputError, Refused
+from fleetrecover.errors import InputError, Refused, without_host
 from fleetrecover.etcd.membership import Member, hex_id
 from fleetrecover.facts import NodeFacts, Problem, Survey
 from fleetrecover.language import N_, _, formatted, joined, ngettext
@@ -209,14 +209,14 @@ def _host(survey: Survey, label: str, found: ClusterMember | NodeFacts | None) -
 def cause(survey: Survey, node: NodeFacts) -> str:
     """Return why we cannot stop etcd on a node, without the node's name."""
     if node.reachable:
-        said = node.cli_problem.message.removeprefix(f"{node.name}: ") if node.cli_problem else _("no answer")
+        said = without_host(node.name, node.cli_problem.message) if node.cli_problem else _("no answer")
         return _(
             "SSH works, but `{cli}` is not responding: {details}",
             cli=runtime_of(survey.fleet, node.host).cli,
             details=said,
         )
     said = node.problem.message if node.problem else _("cannot be reached")
-    return said.removeprefix(f"{node.name}: ")
+    return without_host(node.name, said)
 
 
 @dataclass(frozen=True)
@@ -412,7 +412,7 @@ def _signs_of_life(survey: Survey, node: NodeFacts, wish: RecoverOptions) -> str
 
 
 def _message(node: NodeFacts, problem: Problem | None) -> str:
-    return problem.message.removeprefix(f"{node.name}: ") if problem is not None else _("no answer")
+    return without_host(node.name, problem.message) if problem is not None else _("no answer")
 
 
 def _lead(survey: Survey, node: NodeFacts, wish: RecoverOptions) -> str:
