@@ -17,11 +17,10 @@ from tests.e2e.tool import Tool
 
 COLUMNS, ROWS = 80, 24
 COMMANDS = {
-    "blocked": "diagnose",
+    "check": "check",
     "diagnose": "diagnose",
     "recover": "recover",
     "undo": "undo --last",
-    "clean": "clean --finished",
 }
 """What is typed for each screen."""
 OWN = ("NO_COLOR", "FORCE_COLOR", "COLUMNS", "LINES", "TTY_COMPATIBLE")
@@ -57,14 +56,10 @@ def record(lab: Lab, tool: Tool, language: str) -> dict[str, str]:
         return on_a_terminal(tool, ["--lang", language, *COMMANDS[name].split()], lab.name)
 
     lab.client().fill("/registry/configmaps/shop/", 2000)
+    screens = {"check": screen("check")}
     lab.shell("etcd1", "docker stop etcd")
     time.sleep(2)
     for name in ("etcd2", "etcd3"):
         lab.shell(name, "docker stop -t 0 etcd")
         lab.wipe(name)
-    lab.cut("etcd3")
-    screens = {"blocked": screen("blocked")}
-    lab.reconnect("etcd3")
-    screens |= {name: screen(name) for name in ("diagnose", "recover", "undo")}
-    tool.recover(lab.name)
-    return screens | {"clean": screen("clean")}
+    return screens | {name: screen(name) for name in ("diagnose", "recover", "undo")}
