@@ -53,7 +53,7 @@ def test_practise_first(page: str, tmp_path: Path) -> None:
 def wording(text: str) -> str:
     """A screen without what differs between runs: ids, numbers, line breaks, and the notes on slow steps."""
     lasting = re.sub(r"(?m)^   · .*(\n {7}.*)*", "", text)
-    return re.sub(r"(?<![0-9a-z])[0-9a-f]{4}(?![0-9a-z])|[\d,.\s]", "", lasting)
+    return re.sub(r"sha256:[0-9a-f]+|(?<![0-9a-z])[0-9a-f]{4}(?![0-9a-z])|[\d,.\s]", "", lasting)
 
 
 @pytest.mark.parametrize("ending", LANGUAGES)
