@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 
 from fleetrecover.cluster.distributions import foreign_bootstrap, server_of
-from fleetrecover.cluster.histories import is_empty_but_diverged
+from fleetrecover.cluster.histories import discarded_for_survivor, is_empty_but_diverged
 from fleetrecover.cluster.instances import (
     in_place,
     named_container,
@@ -279,6 +279,8 @@ def _plan_host(
     usable = member is not None and own_id(node) == member.id and node.has_member and not node.damage
     usable = usable and node.name not in rebootstrapped(ctx.survey) and not Replica.of(node).lost_wal_entries
     usable = usable and not is_empty_but_diverged(ctx.survey, node) and not cannot_run(node)
+    # A member that was bootstrapped with another list of peers has its old ID, in a cluster of its own.
+    usable = usable and node.name not in discarded_for_survivor(ctx.survey, ctx.options.survivor)
     current = named_container(ctx.survey, node)
     if usable and current is not None and current.role is Role.JOINING and current.made_by == ctx.run:
         work.growing.insert(work.begun(), (node, member))
