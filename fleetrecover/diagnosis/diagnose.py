@@ -17,6 +17,7 @@ from fleetrecover.cluster.declared_dead import resolved
 from fleetrecover.cluster.histories import by_cluster, can_give_up, discarded_for_survivor, without_data_of
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import Replica, rebootstrapped
+from fleetrecover.cluster.run_data import read_from_backup
 from fleetrecover.cluster.runs import can_undo, find_open_run
 from fleetrecover.diagnosis.data_advice import run_against
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity, ranked
@@ -30,7 +31,8 @@ from fleetrecover.diagnosis.rules.members import authentication
 from fleetrecover.diagnosis.rules.runs import RunNamed, interrupted_undo_finding, restore_open
 from fleetrecover.diagnosis.rules.versions import version_barriers
 from fleetrecover.diagnosis.suggestions import with_dead
-from fleetrecover.facts import Survey
+from fleetrecover.etcd.log import compare_logs
+from fleetrecover.facts import RESEED, Survey
 from fleetrecover.language import N_, _
 from fleetrecover.survivor.choice import ProofKind
 
@@ -38,8 +40,9 @@ from fleetrecover.survivor.choice import ProofKind
 def diagnose(survey: Survey, wish: RecoverOptions) -> Diagnosis:
     """Diagnose the survey. Raises InputError if the options name an unknown host or member."""
     wish = resolved(survey, wish)
-    found = _judge(survey, wish)
-    given_up: tuple[str, ...] = ()
+    given_up = _given_up_by_run(survey, wish)
+    found = _judge(without_data_of(survey, given_up), wish)
+    found = _giving_up(survey, found, given_up) if given_up else found
     # `--survivor` answers the conflict that the operator was shown, which is the one without that option.
     shown = (
         _judge(survey, replace(wish, survivor=None)) if wish.survivor and found.cause and found.cause.sides else found
@@ -52,6 +55,23 @@ def diagnose(survey: Survey, wish: RecoverOptions) -> Diagnosis:
     findings = tuple(_declaring(each, dead) for each in found.findings)
     cause = _declaring(found.cause, dead) if found.cause is not None else None
     return replace(found, findings=findings, cause=cause, options=_options(wish))
+
+
+def _given_up_by_run(survey: Survey, wish: RecoverOptions) -> tuple[str, ...]:
+    """Return the fenced hosts whose WAL has diverged from that of an open reseed's survivor, if that is named again.
+
+    The run has fixed its survivor, so no conflict is reported any more that `--survivor` could decide.
+    """
+    run = find_open_run(survey)
+    if run is None or not run.pinned or run.method != RESEED or wish.survivor != run.survivor or survey.healthy:
+        return ()
+    kept = next((node.log for node in survey.nodes if node.name == run.survivor and read_from_backup(node)), None)
+    return tuple(
+        node.name
+        for node in survey.nodes
+        if kept is not None and node.log is not None and node.log.cluster_id == kept.cluster_id
+        if node.keep(run.run) is not None and not node.up and compare_logs(node.log, kept).fork is not None
+    )
 
 
 def _given_up(survey: Survey, found: Diagnosis, survivor: str | None) -> tuple[str, ...]:

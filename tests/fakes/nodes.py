@@ -427,11 +427,12 @@ class FakeFleet:
         node.others = [c for c in node.others if c is not node.container]
 
     def _preserve(self, node: Node, step: s.Preserve) -> None:
-        assert node.container is not None and node.container.vanishes, "there is nothing to be like"
+        assert step.new or (node.container is not None and node.container.vanishes), "there is nothing to be like"
+        model = node.container or make_container(node.number, len(self.nodes), version=self.version)
         if all(c.name != step.keep_as for c in node.containers):
             labels = {RUN_LABEL: step.paths.run, ROLE_LABEL: Role.TWIN.value}
             spec = replace(container_spec(step.spec), auto_remove=False)
-            twin = replace(node.container, id=f"twin{node.number}", name=step.keep_as, labels=labels, spec=spec)
+            twin = replace(model, id=f"twin{node.number}", name=step.keep_as, labels=labels, spec=spec)
             node.others.append(replace(twin, state="exited", restart_policy="no"))
 
     def _create(self, node: Node, step: s.StartNew) -> None:

@@ -17,6 +17,7 @@ import typer
 from fleetrecover.cli import root
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.planning.undo import make_undo
+from fleetrecover.steps import Preserve
 from tests.fakes.nodes import Unit, make_container
 from tests.fakes.recovery import all_steps, planned
 from tests.fakes.restore import RestoreFleet
@@ -162,7 +163,12 @@ class Person:
         assert not {name for name in dead if self.fleet.node(name).accessible}, "a hint declares a living host dead"
         _, plan = planned(self.fleet, RecoverOptions(dead))
         assert plan is not None, f"a hint that does nothing: {self.typed}"
-        self.fleet.do(all_steps(plan))
+        # A container that the fence stage creates has no ID yet, so the rest is planned again after it.
+        if any(isinstance(step, Preserve) and step.new for step in plan.steps):
+            self.fleet.do(list(plan.stages[0].steps))
+            self.recover(words)
+        else:
+            self.fleet.do(all_steps(plan))
 
     def bring_back(self) -> None:
         """Switch on what was off, with an empty disk."""

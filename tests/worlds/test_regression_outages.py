@@ -369,3 +369,22 @@ def test_beside_a_foreign_cluster_the_latest_data_is_a_database_without_a_wal(se
     [live] = available(o.world)
     assert o[1].disk.applied > common(o[1].disk.entries, o[live].disk.entries)
     assert "fleetrecover snapshot" in night.why
+
+
+# --- sides that are given up ---
+
+
+def test_a_member_with_its_own_id_in_another_cluster_is_replaced_and_not_started():
+    o = Outage(1138)
+    assert o[4].disk.member == 4 and o[4].disk.cluster != o[5].disk.cluster
+    o.ends_as()
+    assert o[4].disk.cluster == o[5].disk.cluster
+
+
+def test_a_reseed_that_gave_up_a_diverged_side_resumes():
+    o = Outage(1299)
+    o.bring_back("n3")
+    o.by_hand("docker stop -t 30 etcd", "n1")
+    assert "diverged" in o.recover().message
+    assert o.recover(survivor="n3", fault=fault("fail", "n3", when=has_part("original", "n3"))).code == 21
+    assert o.recover(survivor="n3").code == 0
