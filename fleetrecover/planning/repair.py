@@ -120,8 +120,12 @@ def _restore_name(ctx: PlanContext, node: NodeFacts) -> list[Step]:
 
 
 def _contact(ctx: PlanContext) -> NodeFacts:
-    """Return the member that receives membership changes: the leader if it is known."""
+    """Return the member that receives membership changes: the leader if it is known.
+
+    Joiners are modelled on its own instance, which a host lacks while the run that created one for it is open.
+    """
     healthy = [node for node in ctx.survey.healthy if not node.damage]
+    healthy = [node for node in healthy if own_container(ctx.survey, node) is not None] or healthy
     return next((node for node in healthy if node.status and node.status.leader), healthy[0])
 
 

@@ -388,3 +388,10 @@ def test_a_reseed_that_gave_up_a_diverged_side_resumes():
     assert "diverged" in o.recover().message
     assert o.recover(survivor="n3", fault=fault("fail", "n3", when=has_part("original", "n3"))).code == 21
     assert o.recover(survivor="n3").code == 0
+
+
+def test_a_host_joins_after_a_reseed_whose_leader_had_no_container():
+    o = Outage(400)
+    assert not o[3].containers and o[4].disk.member not in o[3].disk.roster().voters
+    o.ends_as()
+    assert o[3].process.leads and o[4].process.serving
