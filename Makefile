@@ -53,6 +53,8 @@ e2e: lab-tools  ## only the tests on the lab
 test-all: export FLEETRECOVER_SEED ?= 1
 test-all: export PYTEST_ADDOPTS += --hypothesis-seed=$(FLEETRECOVER_SEED)
 test-all: test  ## every test, on fixed seeds: hours
+	@command -v debootstrap >/dev/null \
+	  || DEBIAN_FRONTEND=noninteractive apt-get install -qq --yes debootstrap debian-archive-keyring >/dev/null
 	@$(BIN)/python -m tests.worlds --worlds 100000 --seed $(FLEETRECOVER_SEED)
 	@$(BIN)/python -m tests.simulation --histories 100000 --seed $(FLEETRECOVER_SEED)
 	@$(BIN)/python -m tests.etcd.fuzz 1000000 $(FLEETRECOVER_SEED)
