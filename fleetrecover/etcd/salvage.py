@@ -40,7 +40,9 @@ from fleetrecover.etcd.requests import (
     unrequested,
 )
 from fleetrecover.etcd.seed import MARGIN, hard_state
+from fleetrecover.etcd.stores import WITHOUT_SNAP
 from fleetrecover.language import _, counted, formatted, joined
+from fleetrecover.util.text import version_numbers
 
 PREALLOCATED = 64_000_000
 """Bytes that etcd allocates for a WAL segment before it writes to it."""
@@ -207,11 +209,16 @@ def visible_damage(log: Log | str | None, db: DbFacts | str | None, received: Co
     if db is None:
         rebuilds_itself = not log.snapshot.index and not log.restored_at  # etcd replays the WAL from entry 1
         return "" if rebuilds_itself else _("database is missing")
-    if db.consistent_index < log.snapshot.index and log.snapshot.index not in received:
+    start = log.snapshot.index
+    if (
+        version_numbers(db.storage_version) >= WITHOUT_SNAP
+    ):  # it starts from the last record, even if that .snap is lost
+        start = max([start, *(record.index for record in log.snapshot_records if record.index <= log.commit)])
+    if db.consistent_index < start and start not in received:
         return _(
             "database is at entry {consistent_index}, behind its .snap file at {index}",
             consistent_index=db.consistent_index,
-            index=log.snapshot.index,
+            index=start,
         )
     return ""
 

@@ -724,3 +724,13 @@ def test_random_damage_is_never_silently_short(pasts, tmp_path, version, history
         shutil.rmtree(tmp_path / "case")
     print(dict(outcomes))
     assert outcomes["complete"]
+
+
+@pytest.mark.slow
+def test_a_database_behind_the_wals_last_snapshot_record_is_damaged_on_37(pasts, hosts):
+    """3.7 starts from that record, and does not fall back to an older .snap file."""
+    past = pasts("3.7.1")
+    hosts.add(past, damage.behind_snap, damage.newest_snap_emptied)
+    node = hosts.examine()
+    assert node.log is not None and "behind its .snap" in node.damage
+    assert hosts.served(node, "3.7.1") == past.state
