@@ -21,6 +21,7 @@ _OPERATIONS = 100
 """Keys in one transaction. etcd allows 128 by default."""
 _BYTES = bounds.MIB
 """Bytes of keys and values in one transaction, unless one key has more. etcd allows 1.5 MiB by default."""
+_ERRORS = "etcdserver: [a-z ,:]+|context deadline exceeded|etcdctl: not found on this host"
 _ESCAPED = re.compile(rb"[^A-Za-z0-9/._:-]+")
 
 
@@ -78,7 +79,7 @@ def transaction(ctl: Etcdctl, name: str) -> Command:
     # etcdctl quotes a line that it cannot parse, and its debug log may too. Only etcd's own errors get through.
     script = (
         f"{{ said=$({line} 2>&1 >&3); }} 3>&1 && exit 0\n"
-        "printf '%s\\n' \"$said\" | grep -oE 'etcdserver: [a-z ,:]+|context deadline exceeded' | tail -n 1 >&2\nexit 1\n"
+        f"printf '%s\\n' \"$said\" | grep -oE {quote(_ERRORS)} | tail -n 1 >&2\nexit 1\n"
     )
     return Command(name, script, timeout=limits.COUNT + limits.ETCD_LOGIN + limits.ETCDCTL_MORE, shown=line)
 

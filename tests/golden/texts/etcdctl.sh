@@ -433,13 +433,13 @@ undo: etcd raises it again by itself
 === transaction
 read-keys: at most 85.0 s, 8388608 bytes, exit codes 0
 { said=$(docker exec -i -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=60s txn -w json 2>&1 >&3); } 3>&1 && exit 0
-printf '%s\n' "$said" | grep -oE 'etcdserver: [a-z ,:]+|context deadline exceeded' | tail -n 1 >&2
+printf '%s\n' "$said" | grep -oE 'etcdserver: [a-z ,:]+|context deadline exceeded|etcdctl: not found on this host' | tail -n 1 >&2
 exit 1
 
 === create_keys
 create-keys: at most 85.0 s, 8388608 bytes, exit codes 0
 { said=$(docker exec -i -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=60s txn -w json 2>&1 >&3); } 3>&1 && exit 0
-printf '%s\n' "$said" | grep -oE 'etcdserver: [a-z ,:]+|context deadline exceeded' | tail -n 1 >&2
+printf '%s\n' "$said" | grep -oE 'etcdserver: [a-z ,:]+|context deadline exceeded|etcdctl: not found on this host' | tail -n 1 >&2
 exit 1
 undo: delete the objects again
 
