@@ -123,7 +123,7 @@ def test_no_etcd_container_anywhere(fleet: Fleet) -> None:
     before = everything(lab)
     ran = tool.run("recover", "--yes", lab.name)
     assert ran.code == 20, ran.err
-    assert "no etcd container" in ran.err
+    assert "no host has an etcd container" in ran.err
     assert everything(lab) == before
 
 

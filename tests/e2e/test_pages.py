@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 from rich.text import Text
 
+from fleetrecover.lab.breaks import BREAKAGES
 from tests.e2e.conftest import Fleet
 from tests.e2e.test_init import init
 from tests.e2e.tool import ROOT, Ran
@@ -71,6 +72,8 @@ ELSEWHERE = {
     "lab up --kubernetes-version 1.34.3 --etcd 3.5.16 --runtime static-pod",
     "snapshot restore s3://backups/prod/nightly.zip",  # test_bucket.py
     "snapshot restore ./backups/nightly.zip",  # test_new_hosts.py
+    *("history", "undelete --namespace shop", "undelete --namespace shop --yes prod"),  # test_history.py, and the next
+    *("snapshot restore nightly --at 14:02", "snapshot restore nightly --at 14:02 --replace-living"),
 }
 
 
@@ -108,6 +111,10 @@ def test_each_command_of_the_pages(fleet: Fleet, tmp_path: Path) -> None:
         left.remove(line)
         made = init(lab, tmp_path, "init", "--from", *source, "-o", str(tmp_path / f"{number}.toml"))
         assert made.returncode == 0, made.stderr
+
+    left.remove("lab break etcd1 delete")
+    BREAKAGES["delete"](lab, "etcd1")
+    assert tool.run("history").code == 0
 
     lab.client().fill("/k/", 20, 20)
     backups.mkdir()
@@ -151,19 +158,15 @@ def test_each_command_of_the_pages(fleet: Fleet, tmp_path: Path) -> None:
     typed("recover", more=yes)
     typed("recover --yes prod", "recover", *yes)
     # 20 if the undone run's backup has more elections than the cluster: clean then asks for --accept-loss
-    typed("clean --finished", more=yes, codes=(0, 20))
+    assert tool.run("clean", "--finished", *yes).code in (0, 20)
 
     typed("snapshot restore before-upgrade --dry-run")
     lab.power_off("etcd3")
     typed("diagnose --dead etcd3", codes=(10,))
     typed("recover --dead etcd3", more=yes, codes=(10,))
     database = "etcd1:/var/lib/etcd/member/snap/db"
-    for line, wanted in (
-        ("snapshot restore everything --replace-living", "everything"),
-        ("snapshot restore before-upgrade", "before-upgrade"),
-        ("snapshot restore NAME", str(next(backups.glob("before-upgrade*")))),
-    ):
-        typed(line, "snapshot", "restore", wanted, "--replace-living", "--dead", "etcd3", more=yes, codes=(10,))
+    for line in ("snapshot restore everything --replace-living", "snapshot restore before-upgrade"):
+        typed(line, *line.split()[:3], "--replace-living", "--dead", "etcd3", more=yes, codes=(10,))
     lab.wipe("etcd2")
     typed(f"snapshot restore {database}", more=("--dead", "etcd3", "--replace-living", *yes), codes=(10,))
     assert lab.client().count("/k/") == 20

@@ -34,7 +34,8 @@ def seed_from(source: Path, target: Path, seed: Seed, log: Log | None = None) ->
     )
     for each in segments(log, begins, sizes, seed):
         with (target / "member/wal" / each.path).open("wb") as file:
-            file.write(each.head + _part(paths[each.path], each.begin, each.size) + each.behind)
+            copied = _part(paths[each.path], each.begin, each.size) if each.size else b""  # a cut adds a segment
+            file.write(each.head + copied + each.behind)
             file.truncate(max(file.tell(), each.length))
 
 
