@@ -5,6 +5,7 @@ from __future__ import annotations
 from fleetrecover.errors import StoppedPartWay
 from fleetrecover.language import _, joined
 from fleetrecover.planning.plan import Plan
+from fleetrecover.steps import OpenRun
 from fleetrecover.survivor.choice import Choice, ProofKind
 
 
@@ -47,8 +48,10 @@ def check_agreement(agreed: Plan, choice: Choice | None, fresh: Plan | None, jud
             hint=_("run the same command again to review and confirm the possible data loss, or {undo}", undo=undo),
         )
     again = fresh.stage("fence")
-    if again is not None:
-        nodes = ", ".join(sorted({step.node for step in again.steps}))
+    # The final WALs may only change what the run records, such as the loss window.
+    stopping = {step.node for step in again.steps if not isinstance(step, OpenRun)} if again is not None else set()
+    if stopping:
+        nodes = ", ".join(sorted(stopping))
         raise StoppedPartWay(
             _("something else restarted etcd on {nodes} after it was stopped; no data was moved", nodes=nodes),
             hint=_("stop whatever starts etcd (Rancher, RKE, a kubelet, cron), then run the same command again"),

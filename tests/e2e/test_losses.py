@@ -59,7 +59,7 @@ def test_a_restore_and_its_undo_name_the_objects_and_support_drops_them(fleet, t
     schemas.check("snapshot-restore", ran.document)
     assert objects(ran.document) == EXPECTED
     assert ran.document["losses"]["heartbeats"] == 1
-    assert "5,001 keys under /bulk/; 2 deployments, 1 secret in shop" in " ".join(ran.err.split())
+    assert "1 secret, 2 deployments in shop; 5,001 keys under /bulk/" in " ".join(ran.err.split())
     assert "payment-key" not in ran.err and VALUE not in ran.err + ran.out
 
     run, html, ticket, archive = ran.document["run"], tmp_path / "r.html", tmp_path / "r.md", tmp_path / "s.tar.gz"

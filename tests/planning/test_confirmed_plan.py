@@ -10,6 +10,7 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.errors import StoppedPartWay
 from fleetrecover.planning.agreement import check_agreement
 from fleetrecover.planning.plan import Plan
+from fleetrecover.steps import OpenRun, stage
 from fleetrecover.survivor.choice import Choice, ProofKind
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import planned
@@ -84,6 +85,15 @@ def test_an_etcd_that_comes_back(fleet: FakeFleet) -> None:
     fresh, judged = look(fleet)
     with pytest.raises(StoppedPartWay, match="something else restarted etcd on n2"):
         check_agreement(plan, choice, fresh, judged)
+
+
+def test_a_record_that_has_to_be_rewritten_is_no_etcd_that_came_back(fleet: FakeFleet) -> None:
+    plan, choice = look(fleet)
+    fence(fleet, plan)
+    fresh, judged = look(fleet)
+    records = stage("fence", "Fence", [[step] for step in plan.steps if isinstance(step, OpenRun)])
+    fresh = replace(fresh, stages=(records, *fresh.stages))
+    assert records is not None and check_agreement(plan, choice, fresh, judged) is fresh
 
 
 def test_it_would_go_by_another_method(fleet: FakeFleet) -> None:
