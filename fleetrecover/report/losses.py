@@ -30,9 +30,13 @@ def summary_rows(losses: Document) -> list[tuple[str, str]]:
     if losses["problem"]:
         return [(_("Objects"), _("unknown: {problem}", problem=losses["problem"]))]
     rows = [
-        (title, group_summary([group for group in losses["groups"] if group["effect"] == effect]))
+        (
+            title,
+            group_summary([group for group in losses["groups"] if group["effect"] == effect])
+            or counted(total, "object"),
+        )
         for effect, title in TITLES.items()
-        if losses["totals"][effect]
+        if (total := losses["totals"][effect])  # a support archive has only the totals
     ]
     rows = rows or [(_("Objects"), _("none lost, apart from heartbeats") if losses["heartbeats"] else _("none lost"))]
     return rows + [(_("Note"), note) for note in losses["notes"]]
