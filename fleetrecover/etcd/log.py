@@ -435,7 +435,7 @@ def _stranger(mine: Log, theirs: Log) -> Fork | None:
     if not (mine.complete and theirs.complete) or mine.commit < theirs.commit:
         return None
     known, there = mine.configuration, theirs.configuration
-    heard_of = {member.id for member in known.members} | known.removed
+    heard_of = {member.id for member in (*known.members, *known.over_limit)} | known.removed
     strange = ({member.id for member in there.members} | there.removed) - heard_of
     if not strange:
         return None

@@ -57,6 +57,13 @@ def test_traces_that_the_judge_had_overlooked_too(seed: str) -> None:
     assert count.failures == []
 
 
+@pytest.mark.parametrize("seed", ["1-7687"])
+def test_a_second_learner_that_only_one_log_has_in_its_snapshot_is_no_fork(seed: str) -> None:
+    count = Count()
+    history(seed, count)
+    assert (count.failures, count.contradictions) == ([], 0)
+
+
 def test_a_seam_behind_a_snapshot_is_told_by_no_log() -> None:
     """Two emptied disks of three have decided anew, and the third went on with them right where its entries begin.
 
