@@ -103,9 +103,10 @@ def entries_of(shown: list[Entry], first: int) -> Entries:
 
 
 def roster_of(disk: Disk) -> Roster:
-    """The membership that the snapshot tells of."""
-    before = Roster()
-    for index, entry in enumerate(disk.log[: disk.snap], 1):
+    """The membership in the snapshot. The model accepts any number of learners, and a .snap lists them all."""
+    covered = disk.log[: disk.snap]
+    before = Roster(joined={entry.value for entry in covered if entry.kind == "learn"})
+    for index, entry in enumerate(covered, 1):
         if entry.kind in ACTIONS:
             before.apply(change_of(entry, index))
     return Roster(before.members, before.voters, before.learners, before.removed, base=disk.snap)

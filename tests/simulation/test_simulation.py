@@ -57,7 +57,7 @@ def test_traces_that_the_judge_had_overlooked_too(seed: str) -> None:
     assert count.failures == []
 
 
-@pytest.mark.parametrize("seed", ["1-7687"])
+@pytest.mark.parametrize("seed", ["1-6085", "1-7687", "1-7904"])
 def test_a_second_learner_that_only_one_log_has_in_its_snapshot_is_no_fork(seed: str) -> None:
     count = Count()
     history(seed, count)
