@@ -7,8 +7,9 @@ venv=${VENV:-.venv}
 
 fits() { command -v "$1" >/dev/null 2>&1 && "$1" -c 'import sys, venv, ensurepip; sys.exit(sys.version_info < (3, 11))' 2>/dev/null; }
 
+# The distribution's build comes first: it is optimised, and a version manager's usually is not.
 find_python() {
-  for python in ${PYTHON:-} python3.13 python3.12 python3.11 python3 python3.14; do
+  for python in ${PYTHON:-} /usr/bin/python3 python3.13 python3.12 python3.11 python3 python3.14; do
     if fits "$python"; then echo "$python"; return 0; fi
   done
   return 1
