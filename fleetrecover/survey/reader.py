@@ -320,7 +320,13 @@ def read_remote_db(reader: NodeReader, file: probes.WalFile) -> bbolt.DbFacts:
         beyond = True
         return reader.read(probes.ranges(path, wanted))
 
-    return bbolt.read_facts(pages, source=path, size=size)
+    try:
+        return bbolt.read_facts(pages, source=path, size=size)
+    except FormatError:
+        if reader.read(probes.ranges(path, [(size, 1)])) == [b""]:
+            raise
+        # A running etcd has grown the file since it was listed, so that size proves nothing.
+        return bbolt.read_facts(remote_pages(reader, path), source=path)
 
 
 def read_last_writes(

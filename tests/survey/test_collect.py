@@ -5,10 +5,17 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
+import pytest
+
 from fleetrecover.cluster.run_data import backup_is_evidence
-from fleetrecover.errors import RemoteError
+from fleetrecover.commands.probes import WalFile
+from fleetrecover.errors import FormatError, RemoteError
 from fleetrecover.facts import RESET, RESTORE, NodeFacts, RunDir, RunManifest
+from fleetrecover.model import Host
 from fleetrecover.survey.collect import REREADS, just_started, read_again, read_early
+from fleetrecover.survey.reader import NodeReader, read_remote_db
+from tests.etcd.writers import etcd_db
+from tests.fakes.local import LocalTransport
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, node, status, survey
 
@@ -139,3 +146,13 @@ def test_restored_data_in_place_is_what_is_read_on_the_host_that_gave_the_snapsh
 
     assert [moved("etcd1", RESTORE), moved("etcd2", RESTORE)] == [False, False]
     assert [moved("etcd1", RESET), moved("etcd2", RESET)] == [True, False], "a reset's copy is proven first"
+
+
+def test_a_database_that_grew_after_it_was_listed_is_not_cut_off(tmp_path) -> None:
+    """A member that catches up grows its database between the listing of its files and the read of its pages."""
+    reader, path, data = NodeReader(Host("n1", "127.0.0.1"), LocalTransport()), tmp_path / "db", etcd_db(500)
+    path.write_bytes(data)
+    assert read_remote_db(reader, WalFile(str(path), 20480)) == read_remote_db(reader, WalFile(str(path), len(data)))
+    path.write_bytes(data[:20480])
+    with pytest.raises(FormatError, match="the file has 20480 bytes"):
+        read_remote_db(reader, WalFile(str(path), 20480))
