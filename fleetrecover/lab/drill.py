@@ -17,7 +17,9 @@ from shlex import quote
 from fleetrecover.errors import CheckFailed, FleetRecoverError, UsageError
 from fleetrecover.lab import Lab, control_plane, workload
 from fleetrecover.lab.api_client import Watcher
+from fleetrecover.lab.host import listens
 from fleetrecover.lab.layout import PODS
+from fleetrecover.lab.system import wait_until
 from fleetrecover.language import _, formatted, joined
 from fleetrecover.records.results import RecoveryReport
 
@@ -209,6 +211,8 @@ def _rehearse(lab: Lab, recover: Recover, say: Say, lose: int, keys: int) -> Dri
         )
     )
     lab.power_on(*(host.name for host in lab.hosts))
+    # Wiped members that reach no peer bootstrap again with their old IDs, and then the cluster has quorum.
+    wait_until(lambda: listens(lab.host(leader).address, 2380), _("etcd on {name} to start", name=leader), timeout=120)
     for name in lost:
         lab.wipe(name)
     say(f"\n$ fleetrecover recover --inventory {quote(str(lab.inventory))}\n")

@@ -101,4 +101,4 @@ def test_a_survivor_that_is_behind_names_what_only_a_stopped_member_has(fleet):
     ran = tool.recover(lab.name, "--survivor", "etcd3")
     schemas.check("recover", ran.document)
     assert objects(ran.document) == EXPECTED
-    assert "2 deployments, 1 secret in shop" in " ".join(ran.err.split())
+    assert "1 secret, 2 deployments in shop" in " ".join(ran.err.split())

@@ -39,9 +39,8 @@ def test_a_lost_cluster_is_judged_alike_from_a_file(fleet: Fleet, tmp_path: Path
     live, told = tool.run("diagnose", *dead, "--json"), elsewhere.run("diagnose", *dead, "--from", str(file), "--json")
     assert (live.code, told.code) == (11, 11)
     assert lasting(told.document) == lasting(live.document)
-    plans = [
-        where.run("plan", *dead, *more, "--json") for where, more in ((tool, ()), (elsewhere, ("--from", str(file))))
-    ]
+    plan = ("plan", *dead, "--keep-revision", "--json")  # a bump follows the clock
+    plans = [tool.run(*plan), elsewhere.run(*plan, "--from", str(file))]
     assert without_run(plans[1].document) == without_run(plans[0].document)
     assert plans[1].document["survivor"]["name"] == "etcd1"
 
