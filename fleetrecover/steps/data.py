@@ -198,9 +198,12 @@ class Quarantine(Step):
         asked = f"{etcdctl} … endpoint health; endpoint status; member list"
         stop = rt.stop(self.container).command.display
         proves: tuple[str, ...] = (f"{asked}; endpoint hashkv", stop)
+        raises = ""
         if self.boots_once:
+            raises = _("; raise its revision by {bump:,}", bump=self.bump)
             proves = (f"{asked}; compact <its revision>; endpoint hashkv", stop, bump.patch_shown(self.paths, "booted"))
         elif self.bump:
+            raises = _("; raise its revision by {bump:,} and compare its keys", bump=self.bump)
             proves = (*bump_in_place(self, rt, self.container, "booted", rt.shown(self.spec)), *proves)
         commands = (
             actions.rename_part(self.paths, "work", "booted").command.display,
@@ -212,8 +215,7 @@ class Quarantine(Step):
             rt.remove(self.container, self.paths.run).command.display,
         )
         return Explained(
-            _("reset the copy in isolation: no network, no restart policy")
-            + (_("; raise its revision by {bump:,} and compare its keys", bump=self.bump) if self.bump else ""),
+            _("reset the copy in isolation: no network, no restart policy") + raises,
             commands,
             _("only this isolated etcd has --force-new-cluster"),
             _(
