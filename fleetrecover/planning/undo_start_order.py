@@ -63,6 +63,12 @@ def who_starts(survey: Survey, run: str, todo: Sequence[NodeFacts]) -> StartOrde
     held |= {
         node.name: _("{bare}`fleetrecover recover` adds it back", bare=bare) for node in todo if node.name in wiped
     }
+    forked = _(
+        "its data has diverged from that of {best}, which would overwrite it. Its restart policy is disabled. "
+        "`fleetrecover diagnose` shows both sides",
+        best=best,
+    )
+    held |= {node.name: forked for node in todo if _would_be_overwritten(known.get(node.name), known[best])}
     forgetful = [name for name in disks if disks[name] is None or name in wiped]
     if voters and len(behind) + len(forgetful) >= quorum(len(voters)):
         lag = _(
@@ -102,6 +108,13 @@ def _begun_anew(known: Mapping[str, KeptData]) -> frozenset[str]:
     """Return the hosts whose data has no write although another's has. Elections alone may have made their logs as long."""
     written = any(Replica.kept(disk).has_revisions for disk in known.values())
     return frozenset(name for name, disk in known.items() if written and disk.revision == EMPTY_REVISION)
+
+
+def _would_be_overwritten(disk: KeptData | None, best: KeptData) -> bool:
+    """Return whether the data has writes of another history, and its member would follow the cluster of `best`."""
+    if disk is None or disk.differs is None or best.differs is not None or disk.cluster_id != best.cluster_id:
+        return False
+    return disk.voters & best.voters > {disk.member_id}  # a member that was reset alone accepts no other
 
 
 def _expels(node: NodeFacts, run: str, disk: KeptData | None) -> bool:

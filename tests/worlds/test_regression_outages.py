@@ -395,3 +395,13 @@ def test_a_host_joins_after_a_reseed_whose_leader_had_no_container():
     assert not o[3].containers and o[4].disk.member not in o[3].disk.roster().voters
     o.ends_as()
     assert o[3].process.leads and o[4].process.serving
+
+
+def test_an_undo_does_not_let_the_leader_overwrite_the_side_that_was_given_up():
+    o = Outage(1514)
+    given_up = o[1].disk.writes - o[2].disk.writes
+    assert given_up and available(o.world) == {1, 3}
+    o.bring_back("n2")
+    [plan] = o.recover(survivor="n2").plans
+    assert o.run(Command("undo", run=plan.run, whatever=True)).code == 0
+    assert o[1].process is None and given_up <= o[1].disk.writes
