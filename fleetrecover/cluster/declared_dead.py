@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from fleetrecover.cluster.histories import is_given_up
-from fleetrecover.cluster.members import ClusterMember, members_of, members_of_list
+from fleetrecover.cluster.members import ClusterMember, members_of, members_of_list, own_id
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import rebootstrapped
 from fleetrecover.etcd.membership import hex_id
@@ -51,12 +51,23 @@ def _resolve_one(survey: Survey, word: str, known: Iterable[ClusterMember]) -> s
         return under_way[word]
     by_name = _named(survey, word) if word else None  # a member that never started has an empty name
     member = by_name or next((member for member in known if member.id == _id(word)), None)
+    if member is not None and by_name is None and _holds_a_clone(survey, member):
+        return hex_id(member.id)
     if member is None or (member.host is not None and ssh_responds(survey.node(member.host))):
         past = dict(_recorded_meanings(survey, over=True)).get(word)
         if past and (member is None or _id(past) != member.id):  # else its disk has come back
             return past
         return None if member is None else member.host
     return member.host or hex_id(member.id)
+
+
+def _holds_a_clone(survey: Survey, member: ClusterMember) -> bool:
+    """Return whether the member's host has a copy of another host's disk.
+
+    If `--survivor` gives the original up, that host counts as the other member, and this one has no host.
+    """
+    held = own_id(survey.node(member.host)) if member.host is not None else None
+    return held not in (None, member.id) and sum(own_id(node) == held for node in survey.nodes) > 1
 
 
 def _named(survey: Survey, name: str) -> ClusterMember | None:

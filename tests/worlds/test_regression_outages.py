@@ -405,3 +405,10 @@ def test_an_undo_does_not_let_the_leader_overwrite_the_side_that_was_given_up():
     [plan] = o.recover(survivor="n2").plans
     assert o.run(Command("undo", run=plan.run, whatever=True)).code == 0
     assert o[1].process is None and given_up <= o[1].disk.writes
+
+
+def test_a_member_whose_host_has_a_clone_of_the_side_that_is_given_up_can_be_declared_dead():
+    o = Outage(2862)
+    assert o[1].disk.member == o[2].disk.member == 2
+    assert "--dead 1" in str(o.recover(survivor="n3").hints)
+    assert o.recover("1", survivor="n3").code == 0
