@@ -15,7 +15,7 @@ from shlex import quote
 
 from fleetrecover.cluster.declared_dead import resolved
 from fleetrecover.cluster.histories import by_cluster, can_give_up, discarded_for_survivor, without_data_of
-from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.replica import Replica, rebootstrapped
 from fleetrecover.cluster.run_data import read_from_backup
 from fleetrecover.cluster.runs import can_undo, find_open_run
@@ -58,19 +58,25 @@ def diagnose(survey: Survey, wish: RecoverOptions) -> Diagnosis:
 
 
 def _given_up_by_run(survey: Survey, wish: RecoverOptions) -> tuple[str, ...]:
-    """Return the fenced hosts whose WAL has diverged from that of an open reseed's survivor, if that is named again.
+    """Return the fenced hosts whose WAL rules out the open run's survivor, if that is named again.
 
-    The run has fixed its survivor, so no conflict is reported any more that `--survivor` could decide.
+    No conflict that `--survivor` could decide is reported any more: the other side has stopped, or a reseed has fixed its
+    survivor.
     """
     run = find_open_run(survey)
-    if run is None or not run.pinned or run.method != RESEED or wish.survivor != run.survivor or survey.healthy:
+    if run is None or run.kind != Remedy.RESET or wish.survivor != run.survivor or survey.healthy:
         return ()
-    kept = next((node.log for node in survey.nodes if node.name == run.survivor and read_from_backup(node)), None)
+    source = survey.at_hand(run.survivor)
+    if source is None or (kept := source.log) is None:
+        return ()
+    if run.pinned and not (run.method == RESEED and read_from_backup(source)):
+        return ()
     return tuple(
         node.name
         for node in survey.nodes
-        if kept is not None and node.log is not None and node.log.cluster_id == kept.cluster_id
-        if node.keep(run.run) is not None and not node.up and compare_logs(node.log, kept).fork is not None
+        if node is not source and node.log is not None and node.log.cluster_id == kept.cluster_id
+        if node.keep(run.run) is not None and not node.up
+        if kept.node_id in node.log.configuration.removed or (run.pinned and compare_logs(node.log, kept).fork)
     )
 
 

@@ -42,6 +42,7 @@ from fleetrecover.diagnosis.rules.replicas import (
     ahead_of_survivor_finding,
     best_database,
     choice_findings,
+    discarding_databases,
     unlogged_finding,
     unread_finding,
 )
@@ -87,6 +88,7 @@ def without_quorum(survey: Survey, wish: RecoverOptions, found: list[Finding], r
     if not can_elect(survey, known, running_voters(survey, known), sure=True):
         mute = ()  # these members cannot elect a leader, so they are not serving
     choice = discount_earlier_runs(survey, _choose_able(survey, wish, candidates, known, anew))
+    choice = discarding_databases(survey, wish, choice) if isinstance(choice, Choice) else choice
     found += choice_findings(survey, choice)
     chosen = choice if isinstance(choice, Choice) else None
     found += [misplaced_finding(survey, one) for one in misplaced(survey, known)]

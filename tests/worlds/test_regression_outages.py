@@ -412,3 +412,22 @@ def test_a_member_whose_host_has_a_clone_of_the_side_that_is_given_up_can_be_dec
     assert o[1].disk.member == o[2].disk.member == 2
     assert "--dead 1" in str(o.recover(survivor="n3").hints)
     assert o.recover("1", survivor="n3").code == 0
+
+
+def test_a_newer_database_without_a_wal_is_discarded_as_advised_and_named_as_the_loss():
+    o = Outage(6027)
+    assert not o[5].disk.sound and o[5].disk.revision > o[3].disk.revision
+    assert "to discard that data" in str(o.recover("n1", "n2", "n4").hints)
+    answer = o.recover("n1", "n2", "n4", survivor="n3")
+    assert (answer.code, answer.choices[0].loses) == (10, "the data of n5")
+
+
+def test_a_member_that_a_recovery_removed_can_be_chosen_over_the_recovered_cluster():
+    o = Outage(6027)
+    o.recover("n1", "n2", "n4", survivor="n3")
+    o.bring_back("n1", "n2")
+    assert o[1].disk.member not in o[3].disk.roster().voters
+    newest = o[1].disk.writes
+    assert "--survivor n1" in str(o.recover("n4").hints)
+    assert o.recover("n4", survivor="n1").code == 10
+    assert newest <= o[3].disk.writes

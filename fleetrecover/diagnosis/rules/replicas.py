@@ -8,6 +8,7 @@ recovery without it would succeed and lose that data silently. So the operator h
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 
 from fleetrecover.cluster.histories import GIVEN_UP, History
 from fleetrecover.cluster.instances import noun_for, own_container
@@ -35,7 +36,7 @@ from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.facts import FORBIDDEN, IN_CONTAINER, RESEED, NodeFacts, Survey
 from fleetrecover.language import N_, NN_, _, counted, joined
 from fleetrecover.survivor.candidates import LOG_LOST, Disqualified
-from fleetrecover.survivor.choice import Choice, NoChoice
+from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind
 
 MORE_DATA = "richer-disk"
 
@@ -45,13 +46,23 @@ def ahead_of_survivor_finding(survey: Survey, wish: RecoverOptions, choice: Choi
     if wish.survivor is not None:
         return None
     source = survey.node(choice.survivor)
-    found = [survey.node(host) for host in choice.beyond]
-    found += [
-        node
-        for node in _unread_disk(survey, wish)
-        if compare(Replica.on_disk(node), Replica.of(source), by=By.DATABASE).ahead
-    ]
+    found = [*map(survey.node, choice.beyond), *_databases_ahead(survey, wish, source)]
     return _finding(survey, found, source) if found else _kept_by_a_run(survey, source)
+
+
+def discarding_databases(survey: Survey, wish: RecoverOptions, choice: Choice) -> Choice:
+    """Record in the choice that `--survivor` discards the newer databases that have no usable WAL."""
+    source = survey.node(choice.survivor)
+    ahead = [node.name for node in _databases_ahead(survey, wish, source) if node is not source]
+    if wish.survivor is None or not ahead:
+        return choice
+    loses = choice.loses or _("the data of {hosts}", hosts=", ".join(ahead))
+    return replace(choice, proof=ProofKind.BEST, overridden=True, loses=loses)
+
+
+def _databases_ahead(survey: Survey, wish: RecoverOptions, source: NodeFacts) -> list[NodeFacts]:
+    unread = _unread_disk(survey, wish)
+    return [node for node in unread if compare(Replica.on_disk(node), Replica.of(source), by=By.DATABASE).ahead]
 
 
 AHEAD_OF_SURVIVOR = FindingType(
