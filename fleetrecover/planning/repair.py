@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 
 from fleetrecover.cluster.distributions import foreign_bootstrap, server_of
-from fleetrecover.cluster.histories import discarded_for_survivor, is_empty_but_diverged
+from fleetrecover.cluster.histories import discarded_for_survivor, is_empty_but_diverged, is_given_up
 from fleetrecover.cluster.instances import (
     in_place,
     named_container,
@@ -378,6 +378,8 @@ def needed_for_quorum(ctx: PlanContext, node: NodeFacts, member: ClusterMember |
     healthy = sum(1 for each in voters if _is_healthy(ctx, each))
     if member is None or member.learner or not member.name or not node.up or healthy >= quorum(len(voters)):
         return None
+    if is_given_up(node):
+        return None  # its log has diverged, so it accepts no write of this cluster
     return _(
         "quorum may depend on this running voter, because only {healthy} of {count} voters are healthy: when the "
         "others respond, run the same command again",

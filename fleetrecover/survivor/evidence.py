@@ -44,9 +44,7 @@ def choose(
 
 
 def discount_earlier_runs(survey: Survey, choice: Choice | NoChoice) -> Choice | NoChoice:
-    """Downgrade the proof if an earlier run recovered without the chosen member: later writes are in none of the old
-    logs.
-    """
+    """Downgrade the proof if an earlier run recovered without the chosen member, or had no proof and never finished."""
     if isinstance(choice, NoChoice):
         return choice
     chosen = survey.node(choice.survivor)
@@ -58,6 +56,15 @@ def discount_earlier_runs(survey: Survey, choice: Choice | NoChoice) -> Choice |
             chosen=chosen.name,
         )
         return replace(choice, proof=ProofKind.BEST, may_miss=(*choice.may_miss, text))
+    # Logs that an unfinished run has copied from its survivor agree with each other, whatever that survivor lacked.
+    unfinished = (each.pin for each in chosen.keeps if each.stale and each.pin and each.pin.kind == Remedy.RESET)
+    if unproven := next((pin for pin in unfinished if pin.bump != 0), None):
+        text = _(
+            "writes that {survivor} lacked when run {run} recovered from it",
+            survivor=unproven.survivor,
+            run=unproven.run,
+        )
+        choice = replace(choice, proof=ProofKind.BEST, may_miss=(*choice.may_miss, text))
     resets = _resets_before(survey, choice.survivor)
     if not resets or resets[-1][1] == choice.survivor or _came_in_after(survey.node(choice.survivor), *resets[-1]):
         return choice

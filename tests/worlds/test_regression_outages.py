@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fleetrecover.facts import RESEED, RESET, ROLE_LABEL, RUN_LABEL, Role
+from fleetrecover.survivor.choice import ProofKind
 from tests.worlds.disks import common
 from tests.worlds.history import CLUSTER
 from tests.worlds.regressions import Outage, available, fault, fenced, has_part, open_run
@@ -431,3 +432,21 @@ def test_a_member_that_a_recovery_removed_can_be_chosen_over_the_recovered_clust
     assert "--survivor n1" in str(o.recover("n4").hints)
     assert o.recover("n4", survivor="n1").code == 10
     assert newest <= o[3].disk.writes
+
+
+def test_the_seeds_of_an_unproven_survivor_do_not_prove_each_other_complete():
+    o = Outage(6598)
+    assert o.recover(survivor="n3", fault=fault("burn", "n3", when=has_part("work", "n1", "n2"))).code == 21
+    [run] = o[1].kept
+    work = f"/var/lib/etcd.fleetrecover/{run}/work"
+    o.by_hand(f"mv {work}/member /var/lib/etcd/member && rmdir {work}", "n1", "n2")
+    answer = o.recover("n3")
+    assert (answer.code, answer.choices[0].proof) == (10, ProofKind.BEST)
+
+
+def test_a_running_member_that_is_given_up_is_replaced_although_it_counts_towards_the_quorum():
+    o = Outage(6325)
+    o.bring_back("n1")
+    assert available(o.world) == {3} and o[1].process is not None and o[2].process is None
+    o.ends_as()
+    assert available(o.world) == {1, 2, 3}
