@@ -12,7 +12,7 @@ from fleetrecover.cluster.members import ClusterMember, members_of, members_of_l
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.replica import Replica, without_database
 from fleetrecover.cluster.runs import runs_of
-from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.facts import NodeFacts, RunManifest, Survey
 from fleetrecover.language import _, formatted, joined
 from fleetrecover.survivor.candidates import Candidate, Disqualified, rank
 from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
@@ -56,9 +56,7 @@ def discount_earlier_runs(survey: Survey, choice: Choice | NoChoice) -> Choice |
             chosen=chosen.name,
         )
         return replace(choice, proof=ProofKind.BEST, may_miss=(*choice.may_miss, text))
-    # Logs that an unfinished run has copied from its survivor agree with each other, whatever that survivor lacked.
-    unfinished = (each.pin for each in chosen.keeps if each.stale and each.pin and each.pin.kind == Remedy.RESET)
-    if unproven := next((pin for pin in unfinished if pin.bump != 0), None):
+    if unproven := _unproven_source(chosen):
         text = _(
             "writes that {survivor} lacked when run {run} recovered from it",
             survivor=unproven.survivor,
@@ -76,6 +74,20 @@ def discount_earlier_runs(survey: Survey, choice: Choice | NoChoice) -> Choice |
         choice_survivor=choice.survivor,
     )
     return replace(choice, proof=ProofKind.BEST, may_miss=(*choice.may_miss, text))
+
+
+def _unproven_source(node: NodeFacts) -> RunManifest | None:
+    """Return the unfinished run that the node's data comes from, if its survivor was not provably complete.
+
+    Logs that were copied from one survivor agree with each other, whatever that survivor lacked.
+    """
+    for run_dir in node.keeps:
+        pin = run_dir.pin
+        if pin is not None and pin.kind == Remedy.RESET and pin.bump != 0:
+            replaced = (run_dir.original or run_dir.no_data) and not pin.chose(node.name)
+            if run_dir.stale or (replaced and not run_dir.closed):
+                return pin
+    return None
 
 
 def _resets_before(survey: Survey, chosen: str) -> list[tuple[str, str]]:

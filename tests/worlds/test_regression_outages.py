@@ -434,9 +434,12 @@ def test_a_member_that_a_recovery_removed_can_be_chosen_over_the_recovered_clust
     assert newest <= o[3].disk.writes
 
 
-def test_the_seeds_of_an_unproven_survivor_do_not_prove_each_other_complete():
-    o = Outage(6598)
-    assert o.recover(survivor="n3", fault=fault("burn", "n3", when=has_part("work", "n1", "n2"))).code == 21
+@pytest.mark.parametrize(("seed", "survivor"), [(6598, "n3"), (6802, None)], ids=["over data", "on empty disks"])
+def test_the_seeds_of_an_unproven_survivor_do_not_prove_each_other_complete(seed, survivor):
+    o = Outage(seed)
+    if survivor is None:
+        o.by_hand("docker stop -t 30 etcd && mv /var/lib/etcd/member /var/lib/etcd/member.copy", "n1")
+    assert o.recover(survivor=survivor, fault=fault("burn", "n3", when=has_part("work", "n1", "n2"))).code == 21
     [run] = o[1].kept
     work = f"/var/lib/etcd.fleetrecover/{run}/work"
     o.by_hand(f"mv {work}/member /var/lib/etcd/member && rmdir {work}", "n1", "n2")
