@@ -15,7 +15,6 @@ from fleetrecover.apply import isolation, reseed
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.handlers import RECOVER
 from fleetrecover.apply.isolation import isolated_answer
-from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.errors import CheckFailed
@@ -53,11 +52,11 @@ def reseeded(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, *, keep:
         )  # type: ignore[arg-type]
 
 
-@pytest.mark.parametrize("bump", [BUMP, pytest.param(0, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("keep", [False, True], ids=["bumped", "kept"])
 @pytest.mark.parametrize("version", VERSIONS)
 @pytest.mark.slow
 def test_a_lease_that_ends_in_quarantine_is_no_write_of_the_survivor(
-    fleet: Fleet, version: str, bump: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    fleet: Fleet, version: str, keep: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The copy runs while the data is sent, and every kube-apiserver has a key with a lease of 15 s."""
     lab, _ = fleet(3, version)
@@ -71,12 +70,14 @@ def test_a_lease_that_ends_in_quarantine_is_no_write_of_the_survivor(
     def late(applier: Driver, step: ProveSeed) -> str:
         ctl = Etcdctl(applier.rt(step.node), step.container, LOOPBACK)
         answers = isolated_answer(applier, step.node, step.container, ctl, "it ended")
-        while not answers() or applier.read(step.node, ctl.status()).header.revision == revision + bump:
+        while not answers() or applier.read(step.node, ctl.status()).header.revision == revision + step.bump:
             time.sleep(1)
         return prove(applier, step)
 
     monkeypatch.setitem(RECOVER, ProveSeed, late)
-    report = reseeded(lab, tmp_path, monkeypatch, keep=not bump)
+    report = reseeded(lab, tmp_path, monkeypatch, keep=keep)
+    bump = report.revision.bump
+    assert bool(bump) is not keep
     assert report.revision_before == revision
     assert report.judgement is not None
     [check] = [each for each in report.judgement.checks if each.name == "revision"]
