@@ -99,7 +99,9 @@ def _node(node: NodeFacts, plan: Plan) -> dict[str, str]:
         "containers": containers or "none",
         "runs under way": ", ".join(kept) or "none",
     }
-    if node.log is not None and plan.remedy not in (Remedy.REPAIR, Remedy.FINISH):
+    if node.name in plan.given_up:
+        found["its log"] = _("given up")  # it may still accept writes, and is given up with them
+    elif node.log is not None and plan.remedy not in (Remedy.REPAIR, Remedy.FINISH):
         end = node.log.last
         found["its log"] = _(
             "of member {node_id:x}, to term {term}, index {index}",

@@ -73,6 +73,7 @@ class Plan:
     left_out_reasons: Mapping[str, LeftOutReason] = field(default_factory=dict)
     lost_objects: Losses | None = None  # set for the prompt only
     revision: RevisionChange | None = None  # None unless the run rebuilds the cluster from a survivor
+    given_up: tuple[str, ...] = field(default=(), kw_only=True)  # the hosts of the sides that `--survivor` gives up
 
     @property
     def postponed(self) -> dict[str, str]:

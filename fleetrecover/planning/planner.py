@@ -125,6 +125,7 @@ def build_plan(ctx: PlanContext, diagnosis: Diagnosis, seen: Survey | None = Non
         undoable=recovery_manifest(ctx, ctx.survivor).kind == Remedy.RESET or ctx.names_only,
         left_out_reasons={name: _reason(ctx, name) for name in ctx.left_out_reasons},
         revision=ctx.revision,
+        given_up=diagnosis.given_up,
     )
 
 

@@ -65,7 +65,9 @@ def test_survivor_fences_a_second_cluster_that_serves_and_backs_up_its_data(flee
     found = finding(tool, "two-clusters")
     assert "no side is ahead" in found["message"] and "(ahead)" not in found["advice"]
     assert tool.run("recover", "--yes", lab.name).code == 12
-    done = run_first(tool, found["advice"], "--yes", lab.name)
+    with lab.client().writer("/strays/", threads=1, hosts=["etcd2", "etcd3"]) as writer:
+        writer.wait_for(1)
+        done = run_first(tool, found["advice"], "--yes", lab.name)
     assert done.code == 0, done.err
     assert "--survivor gives up etcd2, etcd3" in " ".join(done.err.split())
     assert_whole(lab, tool, keys)

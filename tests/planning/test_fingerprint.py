@@ -52,6 +52,14 @@ def test_a_log_that_decides_is_part_of_it() -> None:
     assert fingerprint(fleet.survey(), plan) != fingerprint(grown(fleet.survey(), "n1"), plan)
 
 
+def test_writes_to_a_side_that_is_given_up_make_no_other_plan() -> None:
+    """Kubernetes keeps writing to a wiped cluster, so the end of its log is never the same twice."""
+    fleet = FakeFleet.broken(3, wiped=1)
+    plan = replace(of(FakeFleet.broken(3, wiped=2)), given_up=("n2",))
+    assert fingerprint(fleet.survey(), plan) == fingerprint(grown(fleet.survey(), "n2"), plan)
+    assert fingerprint(fleet.survey(), plan) != fingerprint(grown(fleet.survey(), "n1"), plan)
+
+
 def test_another_leader_makes_no_other_plan() -> None:
     """Found in CI: the leader's container was gone, and between the two looks another member came to lead."""
     fleet = FakeFleet.broken(3, wiped=1)
