@@ -417,7 +417,7 @@ def typed(world: LabWorld, text: str) -> Iterator[bool]:
     """The shell commands of a hint, typed as they stand."""
     names = {host.address: host.name for host in world.lab.hosts}
     for line, address in {line: address for line, address, _ in hints.on_hosts(text)}.items():
-        if names[address] not in world.away:
+        if world.away.get(names[address]) in (None, "engine"):
             world.tell(f"# {line}")
             subprocess.run(["sh", "-c", line], check=False, capture_output=True, stdin=subprocess.DEVNULL)
             yield True
