@@ -317,7 +317,9 @@ def work(world: LabWorld) -> LabNight:
             break
         told.append(f"{verb} {sorted(dead)} {ran.code} {ran.err[-300:]}")
         acted, dead, again = follow(night, ran, dead)
-        if told.count(told[-1]) > 1 and not acted:
+        if acted:
+            del told[:-1]  # after a change, an earlier answer may come again and lead further
+        elif told.count(told[-1]) > 1:
             night.end = "ring" if again else "escalated"
             break
         verb = "recover" if acted or again or verb == "diagnose" else "diagnose"
