@@ -81,11 +81,14 @@ def _unproven_source(node: NodeFacts) -> RunManifest | None:
 
     Logs that were copied from one survivor agree with each other, whatever that survivor lacked.
     """
+    # The next run marks it as finished before it chooses again, but notes no proof for it.
+    continued = any(each.pin is not None and each.pin.bump != 0 for each in node.open_keeps())
     for run_dir in node.keeps:
         pin = run_dir.pin
         if pin is not None and pin.kind == Remedy.RESET and pin.bump != 0:
             replaced = (run_dir.original or run_dir.no_data) and not pin.chose(node.name)
-            if run_dir.stale or (replaced and not run_dir.closed):
+            superseded = continued and run_dir.finished and run_dir.noted is None
+            if run_dir.stale or superseded or (replaced and not run_dir.closed):
                 return pin
     return None
 

@@ -567,6 +567,8 @@ def test_a_server_that_is_gone_between_batches(make_sshd: Callable[..., Sshd]) -
     with transport(fleet) as carrier:
         carrier.batch(fleet.hosts[0], [HELLO])
         server.stop()
+        with pytest.raises((Unreachable, OutcomeUnknown)):  # it may be sent before the reset of the connection arrives
+            carrier.batch(fleet.hosts[0], [HELLO])
         with pytest.raises(Unreachable):
             carrier.batch(fleet.hosts[0], [HELLO])
 
