@@ -64,7 +64,8 @@ def _resolve_one(survey: Survey, word: str, known: Iterable[ClusterMember]) -> s
 def _holds_a_clone(survey: Survey, member: ClusterMember) -> bool:
     """Return whether the member's host has a copy of another host's disk.
 
-    If `--survivor` gives the original up, that host counts as the other member, and this one has no host.
+    Once `--survivor` gives up the original disk, the host counts as the cloned member. The advice then names `member` by its
+    id, which must not resolve to that host.
     """
     held = own_id(survey.node(member.host)) if member.host is not None else None
     return held not in (None, member.id) and sum(own_id(node) == held for node in survey.nodes) > 1

@@ -58,10 +58,10 @@ def diagnose(survey: Survey, wish: RecoverOptions) -> Diagnosis:
 
 
 def _given_up_by_run(survey: Survey, wish: RecoverOptions) -> tuple[str, ...]:
-    """Return the fenced hosts whose WAL rules out the open run's survivor, if that is named again.
+    """Return the fenced hosts that the open run gives up, if `--survivor` names its survivor again.
 
-    No conflict that `--survivor` could decide is reported any more: the other side has stopped, or a reseed has fixed its
-    survivor.
+    Their WAL has removed the survivor, or has diverged from that of a reseed's survivor. After the fence, the diagnosis no
+    longer reports the conflict that `--survivor` decided.
     """
     run = find_open_run(survey)
     if run is None or run.kind != Remedy.RESET or wish.survivor != run.survivor or survey.healthy:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import json
 import os
+import socket
 from collections.abc import Callable
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
@@ -17,7 +18,6 @@ from shlex import quote
 from fleetrecover.errors import CheckFailed, FleetRecoverError, UsageError
 from fleetrecover.lab import Lab, control_plane, workload
 from fleetrecover.lab.api_client import Watcher
-from fleetrecover.lab.host import listens
 from fleetrecover.lab.layout import PODS
 from fleetrecover.lab.system import wait_until
 from fleetrecover.language import _, formatted, joined
@@ -212,7 +212,7 @@ def _rehearse(lab: Lab, recover: Recover, say: Say, lose: int, keys: int) -> Dri
     )
     lab.power_on(*(host.name for host in lab.hosts))
     # Wiped members that reach no peer bootstrap again with their old IDs, and then the cluster has quorum.
-    wait_until(lambda: listens(lab.host(leader).address, 2380), _("etcd on {name} to start", name=leader), timeout=120)
+    wait_until(lambda: _accepts_peers(lab.host(leader).address), _("etcd on {name} to start", name=leader), timeout=120)
     for name in lost:
         lab.wipe(name)
     say(f"\n$ fleetrecover recover --inventory {quote(str(lab.inventory))}\n")
@@ -232,6 +232,14 @@ def _rehearse(lab: Lab, recover: Recover, say: Say, lose: int, keys: int) -> Dri
         new_writes=new,
         report=report,
     )
+
+
+def _accepts_peers(address: str) -> bool:
+    try:
+        socket.create_connection((address, 2380), timeout=2).close()
+    except OSError:
+        return False
+    return True
 
 
 def leader_of(lab: Lab) -> str:

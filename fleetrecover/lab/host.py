@@ -294,15 +294,6 @@ def wait_for_services(state: LabState, spec: HostSpec) -> None:
         raise LabError(formatted("{}; {}", error.message, last_lines(kind.log(directory)))) from error
 
 
-def listens(address: str, port: int) -> bool:
-    """Whether a port accepts connections."""
-    try:
-        socket.create_connection((address, port), timeout=2).close()
-    except OSError:
-        return False
-    return True
-
-
 def greets(address: str) -> bool:
     """Whether an SSH server sends its banner."""
     try:

@@ -100,7 +100,7 @@ def _node(node: NodeFacts, plan: Plan) -> dict[str, str]:
         "runs under way": ", ".join(kept) or "none",
     }
     if node.name in plan.given_up:
-        found["its log"] = _("given up")  # it may still accept writes, and is given up with them
+        found["its log"] = _("given up")  # clients may still write to it, so the end of its log keeps moving
     elif node.log is not None and plan.remedy not in (Remedy.REPAIR, Remedy.FINISH):
         end = node.log.last
         found["its log"] = _(
