@@ -51,7 +51,7 @@ def _resolve_one(survey: Survey, word: str, known: Iterable[ClusterMember]) -> s
         return under_way[word]
     by_name = _named(survey, word) if word else None  # a member that never started has an empty name
     member = by_name or next((member for member in known if member.id == _id(word)), None)
-    if member is not None and by_name is None and _holds_a_clone(survey, member):
+    if member is not None and by_name is None and _host_has_other_member(survey, member):
         return hex_id(member.id)
     if member is None or (member.host is not None and ssh_responds(survey.node(member.host))):
         past = dict(_recorded_meanings(survey, over=True)).get(word)
@@ -61,14 +61,13 @@ def _resolve_one(survey: Survey, word: str, known: Iterable[ClusterMember]) -> s
     return member.host or hex_id(member.id)
 
 
-def _holds_a_clone(survey: Survey, member: ClusterMember) -> bool:
-    """Return whether the member's host has a copy of another host's disk.
+def _host_has_other_member(survey: Survey, member: ClusterMember) -> bool:
+    """Return whether the member's host has another member's data, after a disk was cloned or swapped.
 
-    Once `--survivor` gives up the original disk, the host counts as the cloned member. The advice then names `member` by its
-    id, which must not resolve to that host.
+    Once `--survivor` gives up a side, the host may count as that other member. The advice then names `member` by its id,
+    which must not resolve to that host.
     """
-    held = own_id(survey.node(member.host)) if member.host is not None else None
-    return held not in (None, member.id) and sum(own_id(node) == held for node in survey.nodes) > 1
+    return member.host is not None and own_id(survey.node(member.host)) not in (None, member.id)
 
 
 def _named(survey: Survey, name: str) -> ClusterMember | None:

@@ -17,7 +17,7 @@ from fleetrecover.cluster.declared_dead import resolved
 from fleetrecover.cluster.histories import by_cluster, can_give_up, discarded_for_survivor, without_data_of
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.replica import Replica, rebootstrapped
-from fleetrecover.cluster.run_data import read_from_backup
+from fleetrecover.cluster.run_data import adopted
 from fleetrecover.cluster.runs import can_undo, find_open_run
 from fleetrecover.diagnosis.data_advice import run_against
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity, ranked
@@ -69,7 +69,7 @@ def _given_up_by_run(survey: Survey, wish: RecoverOptions) -> tuple[str, ...]:
     source = survey.at_hand(run.survivor)
     if source is None or (kept := source.log) is None:
         return ()
-    if run.pinned and not (run.method == RESEED and read_from_backup(source)):
+    if run.pinned and (run.method != RESEED or adopted(source, run.run)):
         return ()
     return tuple(
         node.name

@@ -269,8 +269,9 @@ class _Run:
         self.method = plan.method.name if plan.method else None
         self.excluded = excluded(survey, diagnosis, plan)
         self.apply(applier, plan)
-        if plan.remedy is Remedy.START or (self.method == RESEED and plan.joins):
-            # The remaining hosts join one at a time, once there is quorum.
+        has_learner = any(seat.learner for seat in diagnosis.seats)
+        if plan.remedy is Remedy.START or (self.method == RESEED and (plan.joins or has_learner)):
+            # Once there is quorum, learners are promoted and the remaining hosts join one at a time.
             survey, diagnosis, rest = self.look_on(plan)
             if rest is not None and rest.remedy in (Remedy.REPAIR, Remedy.FINISH):
                 plan = rest

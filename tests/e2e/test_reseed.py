@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+from functools import partial
 from pathlib import Path
 
 import pytest
 
 from benchmarks.fault_matrix import picture
 from fleetrecover.apply import reseed, seed_source
+from fleetrecover.lab.system import wait_until
 from tests.e2e.conftest import Fleet
 from tests.e2e.faults import some_cells
-from tests.e2e.outages import assert_whole, lose_most
+from tests.e2e.outages import assert_whole, lose_most, tells_members
 from tests.e2e.test_proof import reseeded
 from tests.e2e.tool import Tool, original_containers, tree_hash
 
@@ -94,6 +96,29 @@ def test_the_dead_are_removed_in_the_log_and_refused_when_they_come_back(fleet: 
     lab.power_on(gone)
     back = tool.recover(lab.name).document
     assert back["outcome"] == "recovered"
+    assert_whole(lab, tool, acknowledged)
+
+
+@pytest.mark.slow
+def test_a_member_that_was_still_a_learner_is_promoted(fleet: Fleet) -> None:
+    lab, tool = fleet(3, "3.5.30")
+    acknowledged, joining = lab.client().fill("/before/", 50), lab.state.hosts[2]
+    command, old = tool.run("run-config", "etcd3").out.strip(), ids_of(tool)["etcd3"]
+    lab.shell("etcd3", f"docker rm --force etcd && rm -r {MEMBER}")
+    for change in (f"remove {old}", f"add {joining.member} --learner --peer-urls=https://{joining.address}:2380"):
+        lab.shell(
+            "etcd1", f"for n in $(seq 60); do docker exec etcd etcdctl member {change} && exit; sleep 1; done; false"
+        )
+    lab.shell("etcd3", command.replace("state=new", "state=existing"))
+    wait_until(partial(tells_members, lab, "etcd3"), "the learner to start")
+    ids = ids_of(tool)
+    lab.kill_all_at_once(power=False)
+    lab.shell("etcd2", "docker stop etcd")
+    lab.wipe("etcd2")
+    done = tool.recover(lab.name, "--method", "reseed")
+    assert (done.code, done.document["method"]) == (0, "reseed"), done.err
+    assert "Promote" in {step["step"] for step in done.document["steps"]}
+    assert ids_of(tool) == ids
     assert_whole(lab, tool, acknowledged)
 
 

@@ -239,6 +239,7 @@ def given_back(
             was.disk is not None
             and was.disk != now.disk
             and not oracle.still_there(after, _only_in_place(now), was.disk)
+            and not _caught_up(was.disk, now)
         ):
             yield Failure("I5", f"undo of a {remedy}: the data is not as it was", now.name)
     if oracle.served(before) is None and not {host.name for host in oracle.serving(after)} <= served:
@@ -252,6 +253,13 @@ def _containers(host: Host, first: Host | None = None) -> list[tuple[str, str, s
     """What must be as it was; the restart policies those of `first`, where they are given."""
     policies = {c.id: c.restart_policy for c in (first or host).containers}
     return [(c.id, c.name, policies.get(c.id, c.restart_policy), c.running) for c in host.containers]
+
+
+def _caught_up(was: Disk, now: Host) -> bool:
+    """Whether the member serves again with all its writes. The leader may have replaced entries that were only elections."""
+    if now.disk is None or now.process is None or not now.process.serving:
+        return False
+    return (now.disk.cluster, now.disk.member) == (was.cluster, was.member) and was.writes <= now.disk.writes
 
 
 def _only_in_place(host: Host) -> Host:

@@ -335,7 +335,7 @@ class Operator:
             away = [h.name for h in self.world.hosts if h.gone and h.name in answer.message and h.name not in self.dead]
             if away:
                 yield self.declare(away, text)
-        if "cannot be both --survivor" in answer.message or "leave --survivor out" in text:
+        if "leave --survivor out" in text:
             yield Move("without --survivor", FIRST, Command("recover", self.dead))
         if hints.says_again(text):
             yield Move(str(answer.command), text, answer.command)

@@ -453,3 +453,30 @@ def test_a_running_member_that_is_given_up_is_replaced_although_it_counts_toward
     assert available(o.world) == {3} and o[1].process is not None and o[2].process is None
     o.ends_as()
     assert available(o.world) == {1, 2, 3}
+
+
+def test_a_member_whose_disk_was_swapped_with_the_survivors_can_be_declared_dead():
+    o = Outage(13063)
+    assert (o[2].disk.member, o[3].disk.member) == (3, 2)
+    o.recover("n2", "n3")
+    o.bring_back("n3")
+    assert "--dead 3" in str(o.recover(survivor="n3").hints)
+    assert o.recover("3", "n2", survivor="n3").code == 10
+
+
+def test_a_reseed_resumes_if_only_the_side_that_it_gives_up_was_backed_up():
+    o = Outage(12705)
+    o.bring_back("n2")
+    assert "diverged" in o.recover().message
+    assert o.recover(survivor="n3", fault=fault("interrupt", "n3", when=has_part("original", "n1"))).code == 130
+    assert not has_part("original", "n3")(o.world)
+    assert o.recover(survivor="n3").code == 0
+
+
+def test_a_reseed_promotes_a_learner():
+    o = Outage(12705)
+    o.bring_back("n2")
+    [learner] = o[3].disk.roster().learners
+    answer = o.recover(survivor="n3")
+    assert (answer.code, answer.plans[0].method.name) == (0, RESEED)
+    assert o[2].disk.member == learner and learner in o[3].disk.roster().voters

@@ -369,7 +369,11 @@ def validate_options(survey: Survey, wish: RecoverOptions, known: Sequence[Clust
             hint=_("hosts: {hosts}", hosts=", ".join(sorted(hosts))),
         )
     if wish.survivor in wish.dead:
-        raise InputError(_("{survivor} cannot be both --survivor and --dead", survivor=wish.survivor))
+        word = next((word for word, host in sorted(wish.spelt) if host == wish.survivor), wish.survivor)
+        raise InputError(
+            _("{survivor} cannot be both --survivor and --dead", survivor=wish.survivor),
+            hint=_("leave --dead {name} out if the host is up; otherwise leave --survivor out", name=word),
+        )
 
 
 def refuse_living_dead(survey: Survey, wish: RecoverOptions) -> None:
