@@ -58,13 +58,15 @@ def diagnose(survey: Survey, wish: RecoverOptions) -> Diagnosis:
 
 
 def _given_up_by_run(survey: Survey, wish: RecoverOptions) -> tuple[str, ...]:
-    """Return the fenced hosts that the open run gives up, if `--survivor` names its survivor again.
+    """Return the fenced hosts that the open run gives up, if it has moved data or `--survivor` names its survivor again.
 
     Their WAL has removed the survivor, or has diverged from that of a reseed's survivor. After the fence, the diagnosis no
     longer reports the conflict that `--survivor` decided.
     """
     run = find_open_run(survey)
-    if run is None or run.kind != Remedy.RESET or wish.survivor != run.survivor or survey.healthy:
+    if run is None or run.kind != Remedy.RESET or survey.healthy:
+        return ()
+    if wish.survivor != run.survivor and not (run.pinned and wish.survivor is None):
         return ()
     source = survey.at_hand(run.survivor)
     if source is None or (kept := source.log) is None:

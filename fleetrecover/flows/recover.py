@@ -236,6 +236,14 @@ def drop_dead_holds(means: RecoverEnvironment, survey: Survey) -> None:
         means.events.note(error.message)
 
 
+def _apply_fence(applier: Driver, fence: Stage, given_up: Sequence[str]) -> None:
+    """Stop the side that is given up last. Otherwise a kept member could be elected there and overwrite its data."""
+    if (kept := fence.without(given_up)) is not None:
+        applier.stage(kept)
+    if (other := fence.without({step.node for step in fence.steps} - set(given_up))) is not None:
+        applier.stage(replace(other, title=_("Stop the side that is given up")))
+
+
 @dataclass
 class _Run:
     """A run in progress. It applies plans until the cluster is healthy or nothing more can be done."""
@@ -262,7 +270,7 @@ class _Run:
             applier = self.applier(survey, plan)
         fence = plan.stage("fence")
         if fence is not None:
-            applier.stage(fence)
+            _apply_fence(applier, fence, plan.given_up)
             survey, diagnosis, plan = self.after_fence(plan, choice)
             choice = diagnosis.choice or choice
             applier = self.applier(survey, plan)

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from fleetrecover.cluster.instances import (
-    leftovers,
-)
+from fleetrecover.cluster.histories import is_given_up
+from fleetrecover.cluster.instances import leftovers
 from fleetrecover.cluster.supervisors import recreated_by_unit
 from fleetrecover.facts import NodeFacts, Role
 from fleetrecover.planning.context import PlanContext
@@ -36,8 +35,11 @@ def resume_rolling_snapshots(ctx: PlanContext, node: NodeFacts) -> list[Step]:
 
 
 def fencing_order(ctx: PlanContext) -> list[NodeFacts]:
-    """Return the reachable nodes, those that run without data first: they could elect any member that is still running."""
-    return sorted(ctx.reachable, key=lambda node: node.log is not None or not node.living)
+    """Return the reachable nodes, those that run without data first: they could elect any member that is still running.
+
+    A side that is given up comes last, so that no kept member is elected there.
+    """
+    return sorted(ctx.reachable, key=lambda node: (is_given_up(node), node.log is not None or not node.living))
 
 
 def fence(ctx: PlanContext, node: NodeFacts) -> list[Step]:

@@ -21,6 +21,7 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.placement import changes, displaced, misplaced
 from fleetrecover.cluster.replica import Replica, rebootstrapped
 from fleetrecover.diagnosis.rules.hosts import obstacle
+from fleetrecover.diagnosis.rules.reachability import may_hold_member
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import (
@@ -150,6 +151,11 @@ def _remove(ctx: PlanContext, member: ClusterMember, contact: NodeFacts, why: st
     """Return the removal of a member. Raises Refused for the leader, which is alive whatever was declared."""
     # The members that remain beside a damaged leader elect another one.
     if member.id in leading(ctx.survey) and not (member.host is not None and ctx.survey.node(member.host).damage):
+        wait = _(
+            "run the same command again in a moment, because a leader that just stopped is still reported for a "
+            "while. If the error persists, make the leader's host reachable"
+        )
+        hidden = [node for node in ctx.survey.nodes if not node.accessible and node.name != member.host]
         raise Refused(
             _(
                 "cannot remove {member} ({reason}): member {member_id} is the leader of the live cluster",
@@ -157,10 +163,7 @@ def _remove(ctx: PlanContext, member: ClusterMember, contact: NodeFacts, why: st
                 reason=why,
                 member_id=hex_id(member.id),
             ),
-            hint=_(
-                "run the same command again in a moment, because a leader that just stopped is still reported for a "
-                "while. If the error persists, make the leader's host reachable"
-            ),
+            hint=joined("; ", [wait, *(may_hold_member(ctx.survey, node, [member.by_id]) for node in hidden)]),
         )
     return RemoveMember(*ctx.where(contact), contact.name, member.id, member.label, why)
 

@@ -212,12 +212,7 @@ def undo_gives_back(night: Night, step: Step) -> Found:
     elif done.code == 0:
         served = frozenset(host.name for host in oracle.serving(night.world))
         first = night.steps[0].before if night.steps else step.before
-        before = step.before.copy()
-        for host in before.hosts:  # a running etcd may change its data until it is stopped; I4 judges the backup
-            kept = night.world.host(host.name).kept.get(run)
-            if host.process is not None and kept is not None:
-                host.disk = kept.parts.get("original", host.disk)
-        yield from given_back(before, again, done, answer, served, first=first, sure=forgetful(night, step))
+        yield from given_back(step.before, again, done, answer, served, first=first, sure=forgetful(night, step))
 
 
 def given_back(

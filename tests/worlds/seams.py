@@ -15,6 +15,7 @@ from typing import Any
 
 import fleetrecover.apply.driver
 import fleetrecover.facts
+import fleetrecover.flows.new_hosts
 import fleetrecover.flows.observe
 import fleetrecover.flows.recover
 import fleetrecover.flows.session
@@ -34,6 +35,7 @@ from fleetrecover.planning.clean import AcceptedLoss
 from fleetrecover.planning.conclusion import Conclusion
 from fleetrecover.planning.plan import Plan
 from fleetrecover.records.results import RecoveryReport
+from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.survey.reader import ReadCache
 from fleetrecover.survivor.choice import Choice
 from tests.worlds.disks import WRITE, Disk, db_of, log_of
@@ -231,6 +233,8 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
     fleetrecover.flows.observe: _IN_OBSERVE,
     fleetrecover.flows.recover: {**_IN_RECOVER, "losses_of_choice": lambda *_: None},  # a world has no keys
     fleetrecover.flows.undo: {**_IN_UNDO, "losses_of_undo": lambda *_: None},
+    fleetrecover.flows.new_hosts: {"_latest_attachments": lambda *_: Attachments()},  # a world has no snapshots
+    fleetrecover.flows.new_hosts.DefinitionFinder: {"_left_by_a_run": lambda *_: None},  # nor files to read
     fleetrecover.flows.session: {"hold_nodes": held, "Journal": NoJournal},
     fleetrecover.survey.verify: {"take_survey": survey_of, "take_hashes": hashes_of},
     fleetrecover.apply.driver: {"fan_out": in_order},

@@ -480,3 +480,27 @@ def test_a_reseed_promotes_a_learner():
     answer = o.recover(survivor="n3")
     assert (answer.code, answer.plans[0].method.name) == (0, RESEED)
     assert o[2].disk.member == learner and learner in o[3].disk.roster().voters
+
+
+def test_a_reseed_that_gives_up_a_side_resumes_without_the_survivor_being_named_again():
+    o = Outage(31390)
+    o.recover("n2", survivor="n1")
+    o.bring_back("n2")
+    assert available(o.world) == {1, 3}
+    assert o.recover(survivor="n2", fault=fault("interrupt", when=has_part("original", "n1", "n2", "n3"))).code == 130
+    assert o.recover().code == 0
+
+
+def test_the_kept_member_is_not_elected_by_the_side_that_is_given_up_during_the_fence():
+    o = Outage(35767)
+    assert available(o.world) == {1, 3} and o[2].process is not None
+    [plan] = o.recover(survivor="n2").plans
+    assert all(o[number].kept[plan.run].parts["original"].roster().voters == {1, 2, 3} for number in (1, 3))
+
+
+def test_the_host_on_which_the_leader_may_run_is_named():
+    o = Outage(28043)
+    assert o[1].trouble == "login" and o[1].process.leads and o[1].disk.member == 2
+    o.by_hand("mv /var/lib/etcd/member /var/lib/etcd/member.copy", "n2")
+    assert "n1 is powered on, but the login failed" in str(o.recover().hints)
+    o.ends_as()

@@ -66,7 +66,7 @@ def unaccounted_finding(
     lost = [label for label in labels if _host(survey, label, of.get(label)) is None]
     hidden = [node for node in survey.nodes if not node.accessible and node.name not in dead and node not in hosts]
     if lost and hidden:
-        advice = joined("; ", [*(_may_hold_member(survey, node, lost) for node in hidden), advice])
+        advice = joined("; ", [*(may_hold_member(survey, node, lost) for node in hidden), advice])
     gone = [node.name for node in survey.nodes if not node.accessible and node.name in dead]
     if lost and gone and not hidden:
         advice = _(
@@ -78,7 +78,7 @@ def unaccounted_finding(
     return UNACCOUNTED.on(labels[0] if len(labels) == 1 else None, problem=message, advice=advice)
 
 
-def _may_hold_member(survey: Survey, node: NodeFacts, lost: Sequence[str]) -> str:
+def may_hold_member(survey: Survey, node: NodeFacts, lost: Sequence[str]) -> str:
     """Return the advice for an unreadable host that may hold a member without a host, since disks get swapped."""
     back = _restore_access(survey, node) if ssh_responds(node) else _("bring {node} back", node=node.name)
     return _("{returned}: it may have the data of {lost}", returned=back, lost=joined(_(" or "), lost))
@@ -129,7 +129,7 @@ def unreachable_member_finding(survey: Survey, seat: ClusterMember, dead: frozen
     if seat.host is None:
         hidden = [node for node in survey.nodes if not node.accessible and node.name not in dead]
         advice = _("add its host to the inventory{gone}", gone=gone)
-        advice = joined("; ", [*(_may_hold_member(survey, node, [seat.label]) for node in hidden), advice])
+        advice = joined("; ", [*(may_hold_member(survey, node, [seat.label]) for node in hidden), advice])
         return MEMBER_WITHOUT_HOST.on(None, member=seat.called, advice=advice)
     node = survey.node(seat.host)
     if node.accessible or node.healthy:
