@@ -12,7 +12,7 @@ from dataclasses import replace
 from fleetrecover.cluster.histories import is_given_up
 from fleetrecover.cluster.members import ClusterMember, members_of, members_of_list, own_id
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.cluster.replica import rebootstrapped
+from fleetrecover.cluster.replica import have_diverged, rebootstrapped
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import NodeFacts, Survey
 
@@ -37,21 +37,21 @@ def resolved(survey: Survey, wish: RecoverOptions) -> RecoverOptions:
     # The side that `--survivor` gives up may have the same member ids on other hosts.
     chosen = [node.log.configuration_at_end for node in survey.nodes if node.name == wish.survivor and node.log]
     known = (*(member for each in chosen for member in members_of(survey, each)), *_known_members(survey))
-    found = {word: _resolve_one(survey, word, known) for word in words}
+    found = {word: _resolve_one(survey, word, known, wish.survivor) for word in words}
     members = {(word, to) for word, to in found.items() if to is not None}
     dead = frozenset(found.get(word) or word for word in wish.dead)
     spelt = frozenset((word, to) for word, to in found.items() if to is not None)
     return replace(wish, dead=dead, meant=wish.meant | members, spelt=wish.spelt | spelt)
 
 
-def _resolve_one(survey: Survey, word: str, known: Iterable[ClusterMember]) -> str | None:
+def _resolve_one(survey: Survey, word: str, known: Iterable[ClusterMember], survivor: str | None) -> str | None:
     """Return the host or member id that an argument names; None if it is unknown."""
     under_way = dict(_recorded_meanings(survey, over=False))
     if word in under_way:
         return under_way[word]
     by_name = _named(survey, word) if word else None  # a member that never started has an empty name
     member = by_name or next((member for member in known if member.id == _id(word)), None)
-    if member is not None and by_name is None and _host_has_other_member(survey, member):
+    if member is not None and by_name is None and _may_lose_its_host(survey, member, survivor):
         return hex_id(member.id)
     if member is None or (member.host is not None and ssh_responds(survey.node(member.host))):
         past = dict(_recorded_meanings(survey, over=True)).get(word)
@@ -61,13 +61,17 @@ def _resolve_one(survey: Survey, word: str, known: Iterable[ClusterMember]) -> s
     return member.host or hex_id(member.id)
 
 
-def _host_has_other_member(survey: Survey, member: ClusterMember) -> bool:
-    """Return whether the member's host has another member's data, after a disk was cloned or swapped.
+def _may_lose_its_host(survey: Survey, member: ClusterMember, survivor: str | None) -> bool:
+    """Return whether the member's host has another member's data, or data that `--survivor` gives up.
 
-    Once `--survivor` gives up a side, the host may count as that other member. The advice then names `member` by its id,
-    which must not resolve to that host.
+    After a disk was cloned or swapped, such a member may have no host once a side is given up. The advice then names it by
+    its id, which must not resolve to that host.
     """
-    return member.host is not None and own_id(survey.node(member.host)) not in (None, member.id)
+    if member.host is None:
+        return False
+    host = survey.node(member.host)
+    given_up = any(node.name == survivor and have_diverged(host, node) for node in survey.nodes)
+    return given_up or own_id(host) not in (None, member.id)
 
 
 def _named(survey: Survey, name: str) -> ClusterMember | None:

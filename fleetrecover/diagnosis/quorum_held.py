@@ -18,7 +18,7 @@ from fleetrecover.diagnosis.result import Diagnosis, Verdict, blocked
 from fleetrecover.diagnosis.rules.damage import undecided_content
 from fleetrecover.diagnosis.rules.histories import ahead_of_cluster_finding, between, wiped_cluster_finding
 from fleetrecover.diagnosis.rules.members import SPLIT_BRAIN, membership_findings, other_quorum, returned_findings
-from fleetrecover.diagnosis.rules.reachability import NO_SURVIVOR, validate_options
+from fleetrecover.diagnosis.rules.reachability import NO_SURVIVOR, unreachable_survivor_finding, validate_options
 from fleetrecover.diagnosis.rules.replicas import restarted_wal_finding, unlogged_finding
 from fleetrecover.diagnosis.rules.runs import BACKUPS_REMAIN, restore_open, run_finding
 from fleetrecover.facts import NodeFacts, Survey
@@ -128,7 +128,8 @@ def _unusable_survivor(survey: Survey, wish: RecoverOptions) -> Finding | None:
     """
     if wish.survivor is None or survey.node(wish.survivor).log is not None:
         return None
-    return SURVIVOR_WITHOUT_WAL.on(wish.survivor)
+    refusal, named = SURVIVOR_WITHOUT_WAL.on(wish.survivor), survey.node(wish.survivor)
+    return refusal if named.accessible else unreachable_survivor_finding(survey, named, refusal.advice)
 
 
 def _forced(survey: Survey, known: Sequence[ClusterMember]) -> bool:

@@ -201,6 +201,8 @@ class Operator:
             told = False  # what is left of the words may be wrong, too, and is told of then
         elif "--dead" in move.hint:  # another thing may be wrong, too; that is no fault of this hint
             told = "declared dead" in answer.message or "no member's WAL" in answer.message
+        if answer.command.survivor is not None and not self.world.host(answer.command.survivor).accessible:
+            told &= "cannot be read" not in answer.message  # the survivor was lost after the hint was given
         if told and answer.code in (2, 3, 20) and not step.changed and answer.command.verb != "diagnose":
             return f"{answer.command} after {move.hint!r}: {answer.message}"
         return ""

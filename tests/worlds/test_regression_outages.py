@@ -504,3 +504,18 @@ def test_the_host_on_which_the_leader_may_run_is_named():
     o.by_hand("mv /var/lib/etcd/member /var/lib/etcd/member.copy", "n2")
     assert "n1 is powered on, but the login failed" in str(o.recover().hints)
     o.ends_as()
+
+
+def test_a_member_whose_swapped_disk_is_given_up_can_be_declared_dead():
+    o = Outage(43515)
+    assert o[3].disk.member == 1 and o[3].disk.roster().voters == {1}
+    assert "--dead 1" in str(o.recover(survivor="n1").hints)
+    assert o.recover("1", survivor="n1").code == 0
+
+
+def test_an_unreachable_survivor_is_not_said_to_have_no_wal():
+    o = Outage(45106)
+    assert available(o.world) == {2} and o[3].trouble == "off"
+    o.by_hand(DISCARD, "n1")
+    answer = o.recover(survivor="n3")
+    assert answer.code == 20 and "bring n3 back" in answer.hints[0][0]
