@@ -266,7 +266,7 @@ class Etcds:
         voters = leader.disk.roster(leader.process.known).voters
         active = [p for p in peers if p is leader or (p.process and not p.process.leads)]
         beaten = any(p.process and p.process.leads and p.disk and p.disk.term > leader.disk.term for p in peers)
-        if beaten or len(self.ids(active) & voters) <= len(voters) // 2:
+        if beaten or self.has_leading_twin(leader) or len(self.ids(active) & voters) <= len(voters) // 2:
             self.step_down(leader)
             return True
         before = [(p.disk, p.process and (p.process.known, p.process.leader, p.process.serving)) for p in peers]
@@ -279,6 +279,17 @@ class Etcds:
             self.commit(leader, [p for p in active if p.process and p.disk and p.disk.member in has])
         after = [(p.disk, p.process and (p.process.known, p.process.leader, p.process.serving)) for p in peers]
         return before != after
+
+    def has_leading_twin(self, leader: Host) -> bool:
+        """Whether a clone leads under the same id at the member's own address, where the followers send their answers."""
+        assert leader.disk is not None
+        home = leader.disk.roster().hosts.get(leader.disk.member)
+        same = (leader.side, leader.disk.cluster, leader.disk.member, leader.disk.term)
+        return home != leader.number and any(
+            host.number == home and host.process and host.process.leads
+            for host in self.running()
+            if host.disk and (host.side, host.disk.cluster, host.disk.member, host.disk.term) == same
+        )
 
     def ids(self, hosts: Iterable[Host]) -> set[int]:
         return {host.disk.member for host in hosts if host.disk is not None}
@@ -367,7 +378,7 @@ class Etcds:
             if leader is None or host.disk is None or leader.disk is None or leader.process is None:
                 continue
             seen = leader.disk.roster(leader.process.known)
-            if host.disk.member in seen.hosts and host.disk.member not in seen.named:
+            if host.disk.member in seen.hosts and host.disk.member not in leader.disk.roster().named:
                 self.propose(leader, Entry(leader.disk.term, PUBLISH, host.disk.member, seen.hosts[host.disk.member]))
                 return True
         return False

@@ -308,8 +308,22 @@ def proof_is_true(night: Night, step: Step) -> Found:
             yield Failure("I7", f"complete, and {kind_of_loss(before, disk)} at hand has more", told)
         elif lost and not disk.writes:
             yield Failure("I7", "complete, and the chosen log is a newborn's, without any write", told)
-        elif lost - moved_away(before) and not (night.drawn.dishonest or before.tainted):
+        elif lost - moved_away(before) - _reported_at_risk(night, step) and not (
+            night.drawn.dishonest or before.tainted
+        ):
             yield Failure("I7", f"complete, by {choice.logs_read} of {choice.logs_needed}, and it is not", told)
+
+
+def _reported_at_risk(night: Night, step: Step) -> set[int]:
+    """The writes from before a finished reset that was only best available. A later proof does not cover them."""
+    return {
+        write
+        for earlier in night.steps
+        if earlier is not step and earlier.answer is not None and earlier.answer.code in (0, 10)
+        if any(plan.remedy is Remedy.RESET for plan in earlier.answer.plans)
+        if any(choice.proof is ProofKind.BEST for choice in earlier.answer.choices)
+        for write in earlier.before.acknowledged
+    }
 
 
 def moved_away(world: World) -> set[int]:
