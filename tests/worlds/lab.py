@@ -432,7 +432,7 @@ def judge_end(night: LabNight, ran: Ran) -> None:
     if looked.code != checked.code:
         night.wrongs.append(f"I3: diagnose {looked.code}, verify {checked.code}")
     if night.end == "done" and looked.code != 0:
-        night.wrongs.append(f"I3: recover 0, diagnose {looked.code}: {looked.out[-300:]}")
+        night.wrongs.append(f"I3: recover 0, diagnose {looked.code}: {looked.document['why']}")
     if night.end == "ring":
         night.wrongs.append(f"I2: a ring: {ran.err.strip()[-300:]}")
     if not night.end:
@@ -440,7 +440,8 @@ def judge_end(night: LabNight, ran: Ran) -> None:
     typed_in = [
         command for command in night.commands if not command.startswith("mend ")
     ]  # what is done at a machine is none
-    if night.end == "done" and len(typed_in) > FEW_COMMANDS:
+    mistakes = world.drawn.words == "dead of the living"  # the operator's own first command is wrong
+    if night.end == "done" and len(typed_in) - mistakes > FEW_COMMANDS:
         night.wrongs.append(f"I7: {len(typed_in)} commands for one night: {night.commands}")
     if night.end == "escalated" and not said(ran):
         night.wrongs.append(f"I2: an end without a hint: {ran.err.strip()[-300:]}")
