@@ -430,7 +430,7 @@ def judge_end(night: LabNight, ran: Ran) -> None:
     world = night.world
     looked, checked = world.tool.run("diagnose", "--json"), world.tool.run("verify", "--json")
     if looked.code != checked.code:
-        night.wrongs.append(f"I3: diagnose {looked.code}, verify {checked.code}")
+        night.wrongs.append(f"I3: diagnose {looked.code}, verify {checked.code}: {checked.out}")
     if night.end == "done" and looked.code != 0:
         night.wrongs.append(f"I3: recover 0, diagnose {looked.code}: {looked.document['why']}")
     if night.end == "ring":
