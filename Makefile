@@ -31,7 +31,8 @@ shellcheck:  ## install the linter of the scripts that run on nodes
 	@command -v shellcheck >/dev/null || DEBIAN_FRONTEND=noninteractive apt-get install -qq --yes shellcheck >/dev/null
 
 test: lab-tools browser shellcheck  ## check, the longer unit tests and the main scenarios on real hosts: about 20 minutes
-	@$(MAKE) --no-print-directory lint types
+	@# collecting once, on the core that mypy leaves idle, saves every worker from compiling the tests; errors show below
+	@$(BIN)/pytest --collect-only >/dev/null 2>&1 & $(MAKE) --no-print-directory lint types; code=$$?; wait; exit $$code
 	@$(BIN)/pytest -m "not slow" -n $(JOBS) --dist worksteal --no-loadscope-reorder --durations=15
 
 check: $(READY)  ## lint, types and the fast tests

@@ -27,12 +27,12 @@ def command(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.mark.lab
 @pytest.mark.skipif(os.geteuid() != 0, reason="nodes want namespaces")
 @pytest.mark.parametrize("kind", KINDS)
-@pytest.mark.parametrize("part", [0, pytest.param(1, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("part", [0, *(pytest.param(each, marks=pytest.mark.slow) for each in (1, 2))])
 def test_what_is_right_for_each(command: Path, kind: str, part: int) -> None:
-    """One half with every change, the other at night, too: each command is a process of its own, each node an sshd."""
-    names = sorted(path.parent.name for path in HERE.glob(f"{kind}-*/case.json"))[part::2]
+    """`make test` tries a third of the cases: each command is a process of its own, each node an sshd."""
+    names = sorted(path.parent.name for path in HERE.glob(f"{kind}-*/case.json"))[part::3]
     if not names:
-        pytest.skip(f"there is only one of {kind}")
+        pytest.skip(f"there are too few cases of {kind}")
     done = subprocess.run(
         [sys.executable, str(HERE / "try"), "--fleetrecover", str(command), *names],
         capture_output=True,

@@ -172,8 +172,11 @@ def test_a_moment_before_the_wal_is_refused_and_taken_from_the_snapshot_alone(fl
     assert lab.client().read("/app/") == written
 
 
-@pytest.mark.parametrize("etcd", ["3.5.16", *(pytest.param(each, marks=SLOW) for each in ("3.4.23", "3.7.1"))])
-def test_a_restore_to_a_revision_gives_what_a_client_saw_then(fleet, etcd):
+@pytest.mark.parametrize(
+    ("etcd", "restores"),
+    [("3.5.16", 1), *(pytest.param(each, 3, marks=SLOW) for each in ("3.4.23", "3.5.16", "3.7.1"))],
+)
+def test_a_restore_to_a_revision_gives_what_a_client_saw_then(fleet, etcd, restores):
     lab, tool = fleet(1, etcd)
     work = Workload(lambda path, body: post(lab, path, body), EtcdFailed, seed=3)
     work.run(30)
@@ -181,13 +184,13 @@ def test_a_restore_to_a_revision_gives_what_a_client_saw_then(fleet, etcd):
     first = work.revision
     work.run(80)
     work.compact()
-    for number, at in enumerate((work.revision - 1, (first + work.revision) // 2, first)):
+    for number, at in enumerate((work.revision - 1, (first + work.revision) // 2, first)[:restores]):
         if number == 1:
             lab.shell("etcd1", "docker stop etcd")  # the WAL of a stopped member serves too
         restored(tool, lab, "nightly", "--at", str(at), "--replace-living")
         assert state_in(post(lab, "/kv/range", EVERYTHING)) == work.seen[at]
         assert lab.client().revision() > work.revision
-        if number < 2:
+        if number < restores - 1:
             undone = tool.run("undo", "--last", "--yes", lab.name, "--accept-loss", "unknown")
             assert undone.code == 0, undone.err
     destroy(lab)

@@ -73,7 +73,8 @@ def compacted_with_leases(lab):
         connection.request("POST", "/v3/kv/put", {"key": encode("/leased"), "value": encode("x"), "lease": lease})
 
 
-@pytest.mark.parametrize("version", ["3.5.16", *(pytest.param(v, marks=pytest.mark.slow) for v in ("3.6.14", "3.7.1"))])
+@pytest.mark.slow
+@pytest.mark.parametrize("version", ["3.5.16", "3.6.14", "3.7.1"])
 def test_a_reset_boots_the_copy_once_and_the_serving_member_confirms_its_hash(fleet, version):
     lab, tool, acknowledged, survivor, _ = large_outage(fleet, version, compacted_with_leases)
     with ThreadPoolExecutor(1) as pool:

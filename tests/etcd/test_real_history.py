@@ -22,7 +22,7 @@ from tests.etcd.workload import EVERYTHING, PREFIX, Workload, state_in
 
 pytestmark = pytest.mark.lab
 VERSIONS = [
-    "3.4.23",
+    pytest.param("3.4.23", marks=pytest.mark.slow),
     "3.5.16",
     pytest.param("3.6.14", marks=pytest.mark.slow),
     pytest.param("3.7.1", marks=pytest.mark.slow),

@@ -352,6 +352,7 @@ def we_get_in(carrier: Carrier, fleet: Fleet) -> str:
         return f"{type(error).__name__}: {error.message}"
 
 
+@pytest.mark.sampled(first=4)
 @pytest.mark.parametrize("case", CASES, ids=[case.__name__ for case in CASES])
 def test_where_ssh_gets_in_we_get_in(
     place: Place, monkeypatch: pytest.MonkeyPatch, case: Callable[[Place], tuple[str, bool]]
