@@ -49,7 +49,7 @@ unit: $(READY)
 	@$(BIN)/pytest -m "not lab and not long and not slow" -n 3 --dist worksteal
 
 e2e: lab-tools  ## only the tests on the lab
-	@$(BIN)/pytest -m lab -n $(JOBS) --dist worksteal --no-loadscope-reorder --durations=15
+	@$(BIN)/pytest -m "lab and not slow" -n $(JOBS) --dist worksteal --no-loadscope-reorder --durations=15
 
 test-all: export FLEETRECOVER_SEED ?= 1
 test-all: export PYTEST_ADDOPTS += --hypothesis-seed=$(FLEETRECOVER_SEED)

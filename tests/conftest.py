@@ -12,6 +12,7 @@ from collections.abc import Iterator, Sequence
 import pytest
 from hypothesis import settings
 
+from fleetrecover.lab import gobuild
 from fleetrecover.language import speak
 
 settings.register_profile("no-clock", deadline=None)
@@ -34,8 +35,24 @@ def _english() -> Iterator[None]:
     speak("en")
 
 
+@pytest.fixture(autouse=True)
+def _no_go_build(request: pytest.FixtureRequest) -> Iterator[None]:
+    """Fail a test that would compile etcd, unless it is marked `slow`."""
+
+    def refuse(version: str, *_: object) -> None:
+        pytest.fail(f"etcd {version} takes minutes to compile: mark this test slow")
+
+    with pytest.MonkeyPatch.context() as patch:
+        if not request.node.get_closest_marker("slow"):
+            patch.setattr(gobuild, "build", refuse)
+        yield
+
+
 def pytest_configure(config: pytest.Config) -> None:
-    """Choose the seed before any worker is started; the workers see it in their environment."""
+    """Leave out slow tests unless `-m` or FILE::TEST asks for them, and choose the seed that the workers inherit."""
+    names_a_test = any("::" in argument for argument in config.args)
+    if not config.option.markexpr and not names_a_test:
+        config.option.markexpr = "not slow"
     os.environ.setdefault(SEED, str(random.SystemRandom().randrange(10**6)))
     os.environ.setdefault(WORLDS, "1")
     os.environ["LANGUAGE"] = "en"  # whoever runs them may have another locale

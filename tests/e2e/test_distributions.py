@@ -52,7 +52,7 @@ def lose_two(lab: Lab, own: str, *, start: bool) -> tuple[dict[str, str], str, l
 SERVER, CONFIG = "/var/lib/etcd/k3s/server", "/etc/rancher/k3s/config.yaml"
 
 
-def as_installed(fleet: Fleet, nodes: int = 3, etcd: str = "3.6.14") -> tuple[Lab, Tool, dict[str, str]]:
+def as_installed(fleet: Fleet, nodes: int = 3, etcd: str = "3.5.30") -> tuple[Lab, Tool, dict[str, str]]:
     """Return ready servers that have no etcd programs, as k3s's installer leaves them, and what was written to them."""
     lab, tool = fleet(nodes, etcd, runtime="k3s")
     for host in lab.hosts:
@@ -97,7 +97,7 @@ def test_one_command_repairs_a_server_with_an_empty_disk(fleet: Fleet) -> None:
 
 @pytest.mark.slow
 def test_one_command_repairs_a_server_that_hangs_on_a_torn_database(fleet: Fleet) -> None:
-    lab, tool, written = as_installed(fleet, etcd="3.5.30")
+    lab, tool, written = as_installed(fleet)
     BREAKAGES["tear-db"](lab, "etcd2")
     await_hang(lab, "etcd2")
     done = tool.recover(lab.name).document
@@ -139,7 +139,7 @@ def test_a_first_server_that_founded_another_cluster_rejoins_the_survivors(fleet
 
 @pytest.mark.slow
 def test_a_single_server_that_hangs_is_fenced_and_gets_the_bastions_programs(fleet: Fleet) -> None:
-    lab, tool, written = as_installed(fleet, 1)
+    lab, tool, written = as_installed(fleet, 1, "3.6.14")
     BREAKAGES["tear-db"](lab, "etcd1")
     await_hang(lab, "etcd1")
     for wrong, said in ((tool, "are missing on etcd1"), (with_binaries(tool, release("3.7.1")), "etcd 3.7.1, not 3.6")):
@@ -152,7 +152,7 @@ def test_a_single_server_that_hangs_is_fenced_and_gets_the_bastions_programs(fle
 
 @pytest.mark.slow
 def test_snapshots_go_both_ways_with_the_inventory_that_init_writes(fleet: Fleet, tmp_path: Path) -> None:
-    lab, tool, written = as_installed(fleet, 1)
+    lab, tool, written = as_installed(fleet, 1, "3.6.14")
     lab.shell("etcd1", "k3s etcd-snapshot save --etcd-snapshot-compress")
     drafted = init(lab, tmp_path, "init", "--from", f"root@{lab.host('etcd1').address}", "-o", "-")
     assert 'name = "node1"' in drafted.stdout and f'snapshots = "{SERVER}/db/snapshots"' in drafted.stdout, (

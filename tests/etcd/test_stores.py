@@ -246,6 +246,7 @@ def test_promotions_of_3_5_16_stop_3_6_and_are_found_before_and_cured_by_3_5_30(
         assert not any(m.get("isLearner") for m in cluster.json("member", "list")["members"])
 
 
+@pytest.mark.slow
 @pytest.mark.lab
 def test_one_promotion_of_3_5_16_is_set_right_by_3_6_itself(tmp_path: Path) -> None:
     """So it is no more than a note."""
@@ -257,6 +258,7 @@ def test_one_promotion_of_3_5_16_is_set_right_by_3_6_itself(tmp_path: Path) -> N
         assert settled(cluster) == [Differences()] * 2
 
 
+@pytest.mark.slow
 @pytest.mark.lab
 def test_a_peer_url_that_3_5_16_changed_is_another_on_3_6_until_it_is_given_again(tmp_path: Path) -> None:
     with Cluster("3.5.16", tmp_path, size=1) as cluster:

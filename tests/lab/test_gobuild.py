@@ -22,6 +22,11 @@ esac
 """
 
 
+@pytest.fixture
+def _no_go_build() -> None:
+    """Allow builds: these tests have a fake `go`."""
+
+
 def fake_go(
     directory: Path,
     monkeypatch: pytest.MonkeyPatch,
