@@ -27,8 +27,8 @@ from fleetrecover.language import _
 API_SERVER, CONTROLLER_MANAGER = "kube-apiserver", "kube-controller-manager"
 KUBEADM_PKI = "/etc/kubernetes/pki"
 RKE_KUBECONFIG = f"{SSL}/kubecfg-{CONTROLLER_MANAGER}.yaml"
-CONTROLLERS = "deployment,replicaset,namespace,serviceaccount,serviceaccount-token"
-"""The controllers that run on Docker: enough to give a deployment its pods, at a fraction of the start-up time."""
+CONTROLLERS = "*"
+"""All default controllers run, as in a real cluster."""
 STARTUP = 600.0
 """Seconds for the API server to become ready. It takes about 10 on an idle machine, and minutes on a busy one."""
 
