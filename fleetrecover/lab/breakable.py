@@ -19,7 +19,7 @@ class Breakable(Hosts):
     # --- breaking ---
 
     def power_off(self, *names: str) -> None:
-        """A power cut on these hosts, all at once: every process dies now, the disk stays."""
+        """A power cut on these hosts, all at once: every process dies, and each disk loses what was not flushed."""
         with self._lock():
             host.power_off(self._state, [self._spec(name) for name in names])
 
@@ -87,6 +87,7 @@ class Breakable(Hosts):
         """Remove the host's etcd, as `docker rm -f etcd` does. Its data stays."""
         with self._lock():
             kind_of(self._spec(name)).remove(self, self._spec(name))
+            self.flush(name)
 
     def wipe(self, name: str) -> None:
         """Empty the host's etcd data directory, running or not, and kill its etcd."""
@@ -94,6 +95,7 @@ class Breakable(Hosts):
             host.clear_directory(self.host(name).path("/var/lib/etcd"))
             system.kill_and_wait(host.etcd_pids(self.host(name)))
             host.clear_directory(self.host(name).path("/var/lib/etcd"))
+            self.flush(name)
 
     def stop_dockerd(self, name: str, *, crash: bool = False) -> None:
         """Stop the daemon and with it the containers; with `crash`, kill it and leave the containers running."""
@@ -121,11 +123,13 @@ class Breakable(Hosts):
         """Leave no free byte on the host's disk."""
         with self._lock():
             host.fill_disk(self.host(name))
+            self.flush(name)
 
     def unfill_disk(self, name: str) -> None:
         """Give the space back."""
         with self._lock():
             host.unfill_disk(self.host(name))
+            self.flush(name)
 
 
 def _shape(argv: Sequence[str]) -> None:

@@ -47,6 +47,7 @@ def older(lab: Lab, name: str) -> None:
     finally:
         for pid in pids:
             os.kill(pid, signal.SIGCONT)
+    lab.flush(name)
 
 
 def put_back(lab: Lab, name: str) -> None:

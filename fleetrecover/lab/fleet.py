@@ -161,6 +161,7 @@ class Lab(Breakable):
         self._each(self._start_etcd)
         self.wait_healthy()
         self._start_kubernetes()
+        self.flush()
         self._state = replace(state, complete=True)
         self._save()
         self._progress(_("lab {state} is up: {inventory}", state=state.name, inventory=self.inventory))
@@ -236,6 +237,7 @@ class Lab(Breakable):
             self._each(self._start_etcd)
             self.wait_healthy()
             self._start_kubernetes()
+            self.flush()
 
     def upgrade_etcd(self, name: str, version: str, *, start: bool = True) -> None:
         """Recreate the host's etcd in another version on its existing data, as one step of a rolling upgrade."""

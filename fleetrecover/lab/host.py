@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import fcntl
 import os
 import shutil
 import socket
+import struct
 import subprocess
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -21,6 +24,9 @@ DISK_BYTES = 8 << 30
 NAMESPACES = ("--mount", "--uts", "--ipc", "--net", "--pid")
 FILL = ".lab-fill"
 SSHD_START = "mkdir -p /run/sshd && $(command -v sshd) -f /etc/ssh/sshd_config -E /var/log/sshd.log"
+_EXT4_IOC_SHUTDOWN = 0x8004587D
+_NO_LOG_FLUSH = struct.pack("I", 2)
+"""EXT4_GOING_FLAGS_NOLOGFLUSH: write neither the data nor the journal."""
 
 
 @dataclass(frozen=True)
@@ -81,10 +87,16 @@ def make_disk(directory: Path) -> None:
 
 
 def mount_disk(directory: Path) -> None:
-    """Mount the disk if needed. A lab host's power cut never loses the page cache, so it needs no barriers."""
+    """Mount the disk if needed. It needs no barriers: a host's power cut keeps all that has reached the image."""
     mounted = directory / "disk"
     if not os.path.ismount(mounted):
         run(["mount", "-o", "loop,nobarrier,noatime,discard", str(directory / "disk.img"), str(mounted)])
+
+
+def flush_disk(directory: Path) -> None:
+    """Make all that was written to a host's disk survive a power cut."""
+    if os.path.ismount(directory / "disk"):
+        run(["sync", "--file-system", str(directory / "disk")], timeout=300)
 
 
 @dataclass(frozen=True)
@@ -191,6 +203,7 @@ def boot(state: LabState, spec: HostSpec) -> None:
     if init_pid(directory) is not None:
         return
     mount_disk(directory)
+    flush_disk(directory)  # it may have been edited while the host was off
     for name in ("init.pid", "go"):
         (directory / name).unlink(missing_ok=True)
     _spawn(directory)
@@ -304,13 +317,59 @@ def greets(address: str) -> bool:
 
 
 def power_off(state: LabState, specs: Sequence[HostSpec]) -> None:
-    """Cut the power of all of them at once: the first process of each is killed, and the kernel kills the rest."""
-    pids = [pid for spec in specs if (pid := init_pid(state.host_directory(spec))) is not None]
-    system.kill_and_wait(pids)
+    """Cut the power of all of them at once. Every process dies, and each disk loses what was not flushed.
+
+    Raises LabError, before any change, if a host's disk is not its own image.
+    """
+    running = [now for now in (look(state, spec) for spec in specs) if now.running]
+    with ExitStack() as opened:
+        disks = [opened.enter_context(_own_filesystem(now)) for now in running]
+        for now in running:
+            # A mount namespace that ends unmounts its overlays, which flushes the disk. This keeps it until the shutdown.
+            opened.enter_context(Path(f"/proc/{now.pid}/ns/mnt").open("rb"))
+        # The kernel kills every other process of a host with its first.
+        system.kill_and_wait(now.pid for now in running if now.pid is not None)
+        for disk in disks:
+            fcntl.ioctl(disk, _EXT4_IOC_SHUTDOWN, _NO_LOG_FLUSH)
     for spec in specs:
         (state.host_directory(spec) / "init.pid").unlink(missing_ok=True)
         system.delete_link(state.veth(spec))
         system.remove_cgroups(f"{state.cgroup}/{spec.name}")
+    for now in running:
+        _remount_disk(now)
+
+
+@contextmanager
+def _own_filesystem(host: LabHost) -> Iterator[int]:
+    """Open the host's disk. Raises LabError unless it is the host's image: shutting down another could stop this machine."""
+    handle = os.open(host.disk, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        device, image = os.fstat(handle).st_dev, host.directory.resolve() / "disk.img"
+        backing = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/loop/backing_file")
+        if not backing.exists() or backing.read_text().removesuffix("\n") != str(image):
+            raise LabError(
+                _(
+                    "cannot cut the power of {host}: {disk} is not mounted from {image}; nothing was changed",
+                    host=host.name,
+                    disk=host.disk,
+                    image=image,
+                )
+            )
+        yield handle
+    finally:
+        os.close(handle)
+
+
+def _remount_disk(host: LabHost) -> None:
+    """Mount a disk again after its shutdown, which replays its journal."""
+    system.unmount_below(host.disk)
+    system.wait_for_loops(host.directory)
+    if system.loop_devices(host.directory):
+        # A process on this machine has a file open there. Mounting the same image would return the dead filesystem.
+        image, copy = host.directory / "disk.img", host.directory / "disk.new"
+        run(["cp", "--sparse=always", str(image), str(copy)], timeout=300)
+        copy.replace(image)
+    mount_disk(host.directory)
 
 
 # --- inside ----------------------------------------------------------------------------------------------------------

@@ -82,11 +82,21 @@ class Hosts:
         """Write a file on a host, and the directories above it. One that is being run is replaced, not written into."""
         script = 'mkdir -p "${1%/*}" && cat >"$1.new" && chmod "$2" "$1.new" && mv "$1.new" "$1"'
         run(host.enter_argv(self.pid(name), ["sh", "-c", script, "write", path, mode]), input=content)
+        self.flush(name)
 
     def shell(self, name: str, script: str, timeout: float = 120.0) -> str:
-        """Run a piece of sh in a host and return its output; LabError when it fails."""
+        """Run a piece of sh in a host and return its output; LabError when it fails.
+
+        It sets up a state that is meant to have lasted a while, so the disk is flushed. `exec` does not flush.
+        """
         argv = host.enter_argv(self.pid(name), ["sh", "-c", script])
-        return run(argv, timeout=timeout).stdout.decode("utf-8", "replace")
+        done = run(argv, timeout=timeout)
+        self.flush(name)
+        return done.stdout.decode("utf-8", "replace")
+
+    def flush(self, *names: str) -> None:
+        """Flush the disks of these hosts (default: all), so that a power cut loses nothing that is written by now."""
+        self._each(lambda spec: host.flush_disk(self._state.host_directory(spec)), names or None)
 
     def etcdctl(self, name: str, *args: str, timeout: float = 60.0) -> subprocess.CompletedProcess[str]:
         """Run etcdctl where the host's etcd runs, with endpoint and certificates."""

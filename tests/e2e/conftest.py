@@ -71,6 +71,7 @@ def fleet(labs: dict[str, Lab], tmp_path: Path) -> Iterator[Fleet]:
         for other, unused in labs.items():
             running = [host.name for host in unused.hosts if host.running]
             if other != kind and running:  # twenty etcds that nobody looks at take as much of two cores as a recovery
+                unused.flush()
                 unused.power_off(*running)
         if kind not in labs:
             labs[kind] = Lab.up(

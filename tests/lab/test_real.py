@@ -361,3 +361,27 @@ class TestCleanliness:
         (base / "killed/lab.json").write_text("{")
         fleet.clear(base / "killed")
         assert leftovers(base / "killed") == []
+
+
+def test_a_power_cut_loses_what_was_not_flushed(lab: Lab) -> None:
+    def after_a_cut() -> list[str]:
+        script = "cd /opt; rm -f cached; echo kept >flushed; sync flushed .; echo lost >cached"
+        assert lab.exec("etcd3", ["sh", "-c", script]).returncode == 0
+        lab.power_off("etcd3")
+        lab.power_on("etcd3")
+        return lab.shell("etcd3", "cat /opt/flushed /opt/cached; true").split()
+
+    # A plain `sync` anywhere on this machine flushes this disk too, so one cut may lose nothing.
+    assert any(after_a_cut() == ["kept"] for _ in range(5))
+    lab.wait_healthy()
+
+
+def test_a_power_cut_refuses_any_filesystem_but_the_hosts_own_image(lab: Lab) -> None:
+    disk = lab.host("etcd1").disk
+    subprocess.run(["mount", "--bind", lab.host("etcd2").disk, disk], check=True)
+    try:
+        with pytest.raises(LabError, match="is not mounted from"):
+            lab.power_off("etcd3", "etcd1")
+    finally:
+        subprocess.run(["umount", disk], check=True)
+    assert [lab.shell(host.name, "echo up | tee /opt/state") for host in lab.hosts] == ["up\n"] * 3
