@@ -111,6 +111,11 @@ def install() -> None:
     sys.meta_path.append(RemovedModules())
 
 
+_RENAMED_IN_RECOVER = (
+    "go_on_or_back=_resume_or_undo_hint noting=_with_proof once_more=_resume_hint "
+    "rest_to_do=_describe_remaining_work since=_exit_code_after worth=_describe_data"
+)
+
 # {old module: {present module: "name old_name=new_name ..."}}
 # Add an entry when you move or rename a released name. tests/compat names every one that is missing.
 MOVED: dict[str, dict[str, str]] = {
@@ -587,6 +592,7 @@ MOVED: dict[str, dict[str, str]] = {
     "facts": {
         "facts": ("Hold=Lease Keep=RunDir Pin=RunManifest Sign=LastWrite Starter=Supervisor StarterKind=SupervisorKind")
     },
+    "flows.recover": {"flows.recover": _RENAMED_IN_RECOVER},
     "frozen": {"_legacy.values": "frozen"},
     "hold": {
         "apply.lease": "Holder=LeaseHolder NodeHold=NodeLease born make_holder not_taken surely_dead this_machine"
@@ -646,8 +652,8 @@ MOVED: dict[str, dict[str, str]] = {
             "settled_survey survey_for with_runs with_snapshots"
         ),
         "flows.recover": (
-            "Planned as_closed as_diagnosed drop_dead_holds go_on_or_back judged nothing_to_do noting once_more "
-            "proof_of recover refuse_behind refuse_changed refuse_other rest_to_do since worth"
+            "Planned as_closed as_diagnosed drop_dead_holds judged nothing_to_do proof_of recover refuse_behind "
+            f"refuse_changed refuse_other {_RENAMED_IN_RECOVER}"
         ),
         "flows.session": "new_run",
     },

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from fleetrecover import limits
+from fleetrecover._compat import keep_old_names
 from fleetrecover.apply.distributions import provide_binaries
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.handlers import RECOVER
@@ -17,7 +18,7 @@ from fleetrecover.apply.membership import remove_failed_learner
 from fleetrecover.apply.start import let_go
 from fleetrecover.checks.kubernetes import with_kubernetes
 from fleetrecover.cluster.declared_dead import ssh_responds
-from fleetrecover.cluster.histories import SeenRevision
+from fleetrecover.cluster.histories import SeenRevision, highest_revision
 from fleetrecover.cluster.interrupted import close_stale
 from fleetrecover.cluster.leaders import leading
 from fleetrecover.cluster.losses import Losses
@@ -53,7 +54,7 @@ from fleetrecover.planning.units import HOLD
 from fleetrecover.records.documents import diagnosis_document, plan_document, report_document
 from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.records.saved_plan import SavedPlan
-from fleetrecover.steps import AssemblePair, FinishRun, Stage
+from fleetrecover.steps import AssemblePair, FinishRun, Stage, Step
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kubernetes import await_servers, query_control_plane
 from fleetrecover.survey.reader import ReadCache
@@ -82,58 +83,67 @@ SAVED_WITHOUT_BUMP = _(
 Planned = tuple[Diagnosis, Plan]
 
 
+# --- before the first change ---
+
+
 @dataclass
 class _Recover(Flow[Planned, RecoveryReport]):
-    means: RecoverEnvironment
-    wish: RecoverOptions
+    """The parts that `carry_out` needs to run a recovery. `saved` is the plan of `--plan`."""
+
+    env: RecoverEnvironment
+    options: RecoverOptions
     saved: SavedPlan | None
 
     @property
     def command(self) -> str:  # type: ignore[override]
-        return self.means.command
+        return self.env.command
 
     @property
     def memory(self) -> ReadCache:  # type: ignore[override]
-        return self.means.memory
+        return self.env.memory
 
     @property
     def unasked(self) -> bool:  # type: ignore[override]
-        return self.means.unasked
+        return self.env.unasked
 
     def look(self, agreed: Observation[Planned] | None) -> Observation[Planned] | NothingToDo[RecoveryReport]:
-        known = agreed or self.saved
-        survey, diagnosis, plan = look(self.means, self.wish, run=known.run if known else None)
+        # A plan that was confirmed or saved keeps its run id, because its paths and its bump follow from that.
+        earlier = agreed or self.saved
+        run = earlier.run if earlier else None
+        survey, diagnosis, plan = look(self.env, self.options, run=run)
         if plan is None:
             if agreed is None:
-                drop_dead_holds(self.means, survey)
+                drop_dead_holds(self.env, survey)
             else:  # a member that was briefly unavailable is back
                 refuse_behind(agreed.survey, survey)
-            return NothingToDo(nothing_to_do(self.means, survey, diagnosis))
+            return NothingToDo(nothing_to_do(self.env, survey, diagnosis))
         if agreed is None and self.saved is not None:
             refuse_other(survey, plan, self.saved)
             if self.saved.keep_revision and plan.revision == RevisionChange(RevisionAction.KEEP):
-                self.means.events.note(SAVED_WITHOUT_BUMP)
+                self.env.events.note(SAVED_WITHOUT_BUMP)
         return Observation(survey, plan.run, (diagnosis, plan))
 
     def list_losses(self, seen: Observation[Planned]) -> Losses | None:
         diagnosis, plan = seen.plan
-        if plan.resumed:
+        if plan.resumed:  # the data in place is no longer the data that is given up
             return None
-        return losses_of_choice(seen.survey, self.means.transport, diagnosis.choice, self.wish.survivor)
+        return losses_of_choice(seen.survey, self.env.transport, diagnosis.choice, self.options.survivor)
 
     def confirm(self, seen: Observation[Planned]) -> None:
         diagnosis, plan = seen.plan
-        self.means.confirm(seen.survey, diagnosis, replace(plan, lost_objects=seen.losses))
+        self.env.confirm(seen.survey, diagnosis, replace(plan, lost_objects=seen.losses))
 
     def compare(self, agreed: Observation[Planned], fresh: Observation[Planned]) -> None:
-        refuse_changed(agreed.survey, agreed.plan[1], fresh.survey, fresh.plan[1])
+        __, agreed_plan = agreed.plan
+        __, fresh_plan = fresh.plan
+        refuse_changed(agreed.survey, agreed_plan, fresh.survey, fresh_plan)
 
     def begun(self, seen: Observation[Planned]) -> Mapping[str, Any]:
         diagnosis, plan = seen.plan
         return {
             "remedy": plan.remedy.value,
             "survivor": plan.survivor,
-            "dead": sorted(self.wish.dead),
+            "dead": sorted(self.options.dead),
             "fingerprint": fingerprint(seen.survey, plan),
             "resumed": plan.resumed,
             "diagnosis": diagnosis_document(seen.survey, diagnosis),
@@ -141,10 +151,11 @@ class _Recover(Flow[Planned, RecoveryReport]):
         }
 
     def work(self, seen: Observation[Planned], grip: RunHandle) -> RecoveryReport:
-        if seen.plan[1].remedy is Remedy.RESET:
-            provide_binaries(seen.survey, self.means.transport, self.means.events)
-        report = _Run(self.means, self.wish, grip).go(seen.survey, *seen.plan)
-        return replace(report, losses=seen.losses, loss_window=seen.plan[0].loss_window(seen.survey))
+        diagnosis, plan = seen.plan
+        if plan.remedy is Remedy.RESET:
+            provide_binaries(seen.survey, self.env.transport, self.env.events)
+        report = _Run(self.env, self.options, grip).execute(seen.survey, diagnosis, plan)
+        return replace(report, losses=seen.losses, loss_window=diagnosis.loss_window(seen.survey))
 
     def ended(self, result: RecoveryReport) -> Mapping[str, Any]:
         return {"outcome": result.outcome, "report": report_document(result)}
@@ -156,43 +167,54 @@ class _Recover(Flow[Planned, RecoveryReport]):
 
 def refuse_other(survey: Survey, plan: Plan, agreed: SavedPlan) -> None:
     """Raise Refused unless the current plan is the saved plan."""
-    done = [node.name for node in survey.nodes for keep in node.keeps if keep.run == agreed.run and not keep.stale]
-    if plan.run != agreed.run or (done and not plan.resumed):
-        why = _("the saved plan's run {run} is already closed on {done}", run=agreed.run, done=", ".join(done))
-        if not done:
-            why = _(
-                "the saved plan belongs to run {agreed_run}, but run {plan_run} is in progress",
-                agreed_run=agreed.run,
-                plan_run=plan.run,
-            )
-        raise Refused(_("{message}; nothing was changed", message=why), hint=_("make a new plan: fleetrecover plan"))
-    if agreed.fingerprint != (first_fingerprint if agreed.first_format else fingerprint)(survey, plan):
+    recorded_on = []
+    for node in survey.nodes:
+        run_dir = node.keep(agreed.run)
+        if run_dir is not None and not run_dir.stale:
+            recorded_on.append(node.name)
+    resumes_it = plan.resumed and plan.run == agreed.run
+    new_plan = _("make a new plan: fleetrecover plan")
+    # A closed run's directories hold its backups, so its id cannot be used again.
+    if recorded_on and not resumes_it:
+        why = _("the saved plan's run {run} is already closed on {done}", run=agreed.run, done=", ".join(recorded_on))
+        raise Refused.unchanged(why, hint=new_plan)
+    if plan.run != agreed.run:
+        why = _(
+            "the saved plan belongs to run {agreed_run}, but run {plan_run} is in progress",
+            agreed_run=agreed.run,
+            plan_run=plan.run,
+        )
+        raise Refused.unchanged(why, hint=new_plan)
+    fingerprint_of = first_fingerprint if agreed.first_format else fingerprint
+    if agreed.fingerprint != fingerprint_of(survey, plan):
         raise Refused(
             _("the cluster or the options have changed since that plan was made; nothing was changed"),
-            hint=_("make a new plan: fleetrecover plan"),
+            hint=new_plan,
         )
 
 
 def refuse_behind(survey: Survey, again: Survey) -> None:
     """Raise Undetermined if the live cluster is behind an earlier survey: wiped members may have bootstrapped a new one."""
-    best = max(
-        (node for node in survey.nodes if node.log), key=lambda node: node.log.commit if node.log else 0, default=None
-    )
-    before = (best.log.commit if best and best.log else 0, _revision(survey) or 0)
-    serving = again.serving
-    now = (max((said.commit for said in serving), default=0), max((said.revision for said in serving), default=0))
+    commits = {node.name: node.log.commit for node in survey.nodes if node.log}
+    earlier_index = max(commits.values(), default=0)
+    highest = highest_revision(list(survey.nodes))
+    earlier_revision = highest.revision if highest else 0
+    index = max((status.commit for status in again.serving), default=0)
+    revision = max((status.revision for status in again.serving), default=0)
     # A real cluster's commit index and revision never decrease.
-    if now[0] < before[0] or now[1] < before[1]:
-        whose = _(" in {best}'s WAL", best=best.name) if best else ""
+    if index < earlier_index or revision < earlier_revision:
+        whose = ""
+        if commits:
+            whose = _(" in {best}'s WAL", best=max(commits, key=commits.__getitem__))
         raise Undetermined(
             _(
                 "the live cluster is at index {index}, revision {revision}, but index {earlier_index}, revision "
                 "{earlier_revision} was seen a moment ago{whose}. Wiped members may have bootstrapped a new cluster; "
                 "nothing was changed",
-                index=now[0],
-                revision=now[1],
-                earlier_index=before[0],
-                earlier_revision=before[1],
+                index=index,
+                revision=revision,
+                earlier_index=earlier_index,
+                earlier_revision=earlier_revision,
                 whose=whose,
             ),
             hint=_("stop etcd on those members before more is written there; `fleetrecover diagnose` shows both sides"),
@@ -224,87 +246,103 @@ def nothing_to_do(means: RecoverEnvironment, survey: Survey, diagnosis: Diagnosi
 
 def drop_dead_holds(means: RecoverEnvironment, survey: Survey) -> None:
     """Remove a dead run's locks. A run that was killed at its very end leaves them behind with nothing else to do."""
-    left = [node for node in survey.nodes if node.hold is not None]
-    if not left:
+    locks = {node.name: node.hold for node in survey.nodes if node.hold is not None}
+    if not locks:
         return
+    locked = [survey.node(name) for name in locks]
     try:
-        with hold_nodes(means, left, left[0].hold.run if left[0].hold else ""):
-            means.events.note(
-                _("removed the stale lock of a dead run on {nodes}", nodes=", ".join(node.name for node in left))
-            )
+        # Taking a lock over proves that its holder is dead, and releasing it removes it.
+        with hold_nodes(means, locked, locks[locked[0].name].run):
+            means.events.note(_("removed the stale lock of a dead run on {nodes}", nodes=", ".join(locks)))
     except Held as error:
         means.events.note(error.message)
 
 
-def _apply_fence(applier: Driver, fence: Stage, given_up: Sequence[str]) -> None:
+# --- the run ---
+
+
+def _apply_fence(driver: Driver, fence: Stage, given_up: Sequence[str]) -> None:
     """Stop the side that is given up last. Otherwise a kept member could be elected there and overwrite its data."""
-    if (kept := fence.without(given_up)) is not None:
-        applier.stage(kept)
-    if (other := fence.without({step.node for step in fence.steps} - set(given_up))) is not None:
-        applier.stage(replace(other, title=_("Stop the side that is given up")))
+    kept_side = fence.without(given_up)
+    other_side = fence.without({step.node for step in fence.steps} - set(given_up))
+    if kept_side is not None:
+        driver.stage(kept_side)
+    if other_side is not None:
+        driver.stage(replace(other_side, title=_("Stop the side that is given up")))
 
 
 @dataclass
 class _Run:
     """A run in progress. It applies plans until the cluster is healthy or nothing more can be done."""
 
-    means: RecoverEnvironment
-    wish: RecoverOptions
-    grip: RunHandle
+    env: RecoverEnvironment
+    options: RecoverOptions
+    handle: RunHandle
     outcomes: list[StepResult] = field(default_factory=list)
     failures: dict[str, FleetRecoverError] = field(default_factory=dict)
-    writable: float | None = None
-    seen: SeenRevision | None = None  # the highest revision before any change
+    writable: float | None = None  # when the cluster first accepted writes, by `env.clock`
+    highest: SeenRevision | None = None  # the highest revision before any change
     method: str | None = None
     excluded: tuple[Excluded, ...] = ()
 
-    def go(self, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> RecoveryReport:
-        begun = self.means.clock()
+    def execute(self, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> RecoveryReport:
+        """Apply the confirmed plan, repair what remains, and verify the result."""
+        begun = self.env.clock()
         warning = stale_clients_warning(survey)
-        self.seen = best_seen(survey, diagnosis, self.wish)
+        self.highest = best_seen(survey, diagnosis, self.options)
         choice = diagnosis.choice
-        applier = self.applier(survey, plan)
+
+        # Containers and logs keep changing until etcd is stopped, so the plan is made again after each of these stages.
         if plan.stage(HOLD) is not None:
-            survey, diagnosis, plan = self.after_hold(applier, plan)
+            survey, diagnosis, plan = self.after_hold(self.driver_for(survey, plan), plan)
             choice = diagnosis.choice or choice
-            applier = self.applier(survey, plan)
         fence = plan.stage("fence")
         if fence is not None:
-            _apply_fence(applier, fence, plan.given_up)
+            _apply_fence(self.driver_for(survey, plan), fence, plan.given_up)
             survey, diagnosis, plan = self.after_fence(plan, choice)
             choice = diagnosis.choice or choice
-            applier = self.applier(survey, plan)
+
         self.method = plan.method.name if plan.method else None
         self.excluded = excluded(survey, diagnosis, plan)
-        self.apply(applier, plan)
-        has_learner = any(seat.learner for seat in diagnosis.seats)
-        if plan.remedy is Remedy.START or (self.method == RESEED and (plan.joins or has_learner)):
-            # Once there is quorum, learners are promoted and the remaining hosts join one at a time.
-            survey, diagnosis, rest = self.look_on(plan)
-            if rest is not None and rest.remedy in (Remedy.REPAIR, Remedy.FINISH):
-                plan = rest
-                applier = self.applier(survey, plan)
-                self.apply(applier, plan)
-        report = self.finish(survey, plan, choice, applier, begun)
-        return replace(report, next=joined(" ", filter(None, (warning, report.next)))) if warning else report
+        driver = self.driver_for(survey, plan)
+        self.apply(driver, plan)
 
-    def applier(self, survey: Survey, plan: Plan) -> Driver:
-        applier = Driver(
+        if self.leaves_repair(diagnosis, plan):
+            survey, diagnosis, repair = self.plan_again(plan)
+            if repair is not None and repair.remedy in (Remedy.REPAIR, Remedy.FINISH):
+                plan = repair
+                driver = self.driver_for(survey, plan)
+                self.apply(driver, plan)
+
+        report = self.finish(survey, plan, choice, driver, begun)
+        if warning:
+            report = replace(report, next=joined(" ", filter(None, (warning, report.next))))
+        return report
+
+    def leaves_repair(self, diagnosis: Diagnosis, plan: Plan) -> bool:
+        """Return whether the plan only restores the quorum, which promoting learners and adding members then need."""
+        if plan.remedy is Remedy.START:
+            return True
+        has_learner = any(member.learner for member in diagnosis.seats)
+        return self.method == RESEED and (has_learner or bool(plan.joins))
+
+    def driver_for(self, survey: Survey, plan: Plan) -> Driver:
+        driver = Driver(
             survey,
-            self.means.transport,
-            self.grip.token,
-            self.grip.journal,
-            self.means.events,
-            self.means.sleep,
-            self.means.clock,
+            self.env.transport,
+            self.handle.token,
+            self.handle.journal,
+            self.env.events,
+            self.env.sleep,
+            self.env.clock,
             self.outcomes,
             handlers={**RECOVER, AssemblePair: assemble},
-            memory=self.means.memory,
+            memory=self.env.memory,
         )
-        applier.undoable = plan.undoable or plan.remedy is Remedy.START  # a start that fails leaves no quorum
-        return applier
+        driver.undoable = plan.undoable or plan.remedy is Remedy.START  # a start that fails leaves no quorum
+        return driver
 
-    def after_hold(self, applier: Driver, plan: Plan) -> tuple[Survey, Diagnosis, Plan]:
+    def after_hold(self, driver: Driver, plan: Plan) -> tuple[Survey, Diagnosis, Plan]:
         """Block the units, so that none can recreate a container, then survey again and require the same plan.
 
         If the plan differs or anything fails, the units are unblocked. Nothing has been stopped at that point.
@@ -312,8 +350,8 @@ class _Run:
         held = plan.stage(HOLD)
         assert held is not None
         try:
-            applier.stage(held)
-            survey, diagnosis, fresh = self.look_on(plan)
+            driver.stage(held)
+            survey, diagnosis, fresh = self.plan_again(plan)
             if fresh is None or (fresh.remedy, fresh.survivor) != (plan.remedy, plan.survivor) or fresh.stage(HOLD):
                 raise StoppedPartWay(
                     _(
@@ -323,7 +361,7 @@ class _Run:
                     hint=_("run the same command again"),
                 )
         except Exception:
-            let_go(applier, held)
+            let_go(driver, held)
             raise
         return survey, diagnosis, fresh
 
@@ -331,14 +369,14 @@ class _Run:
         """Choose the survivor again, now that every etcd is stopped and its log is final. `agreed` is the confirmed
         choice.
         """
-        self.means.memory.stopped()
-        survey, diagnosis, fresh = self.look_on(plan)
+        self.env.memory.stopped()
+        survey, diagnosis, fresh = self.plan_again(plan)
         return survey, diagnosis, check_agreement(plan, agreed, fresh, diagnosis.choice)
 
-    def look_on(self, plan: Plan) -> tuple[Survey, Diagnosis, Plan | None]:
+    def plan_again(self, plan: Plan) -> tuple[Survey, Diagnosis, Plan | None]:
         """Survey and plan again during the run. A refusal becomes StoppedPartWay, because nodes have changed."""
         try:
-            return look(self.means, self.wish, run=plan.run)
+            return look(self.env, self.options, run=plan.run)
         except (Undetermined, Refused) as error:
             raise StoppedPartWay(
                 _(
@@ -346,74 +384,92 @@ class _Run:
                     run=plan.run,
                     details=error.problem,
                 ),
-                hint=go_on_or_back(error.hint, plan.run, undoable=plan.undoable),
+                hint=_resume_or_undo_hint(error.hint, plan.run, undoable=plan.undoable),
             ) from error
 
-    def apply(self, applier: Driver, plan: Plan) -> None:
+    def apply(self, driver: Driver, plan: Plan) -> None:
+        """Run the stages in order. A host that has failed is left alone, and the others continue."""
         for planned in plan.stages:
-            stage = planned.without(self.failures) if planned.name in ("settle", "reset") else planned
-            if stage is None or {step.node for step in stage.steps} & set(self.failures):
+            stage = self.without_failed_hosts(planned)
+            if stage is None:
                 continue
-            failed = applier.stage(stage)
+            failed = driver.stage(stage)
             self.failures.update(failed)
             if failed:
-                remove_failed_learner(applier, stage)
-            self.writable = self.writable or applier.moments.get("writable")
+                remove_failed_learner(driver, stage)
+            self.writable = self.writable or driver.moments.get("writable")
 
-    def unfinished(self, plan: Plan, judgement: Verification, lost: bool) -> bool:
-        """Return whether a failed or `lost` node can explain a failed check. It never explains a hash mismatch or lost
-        revisions.
-        """
-        seen, bump = self.seen.revision if self.seen is not None else 0, plan.revision.bump if plan.revision else 0
-        behind = 0 < judgement.revision < seen or 0 < judgement.revision - bump < seen < bump
-        open_ends = bool(self.failures) or lost or bool(plan.postponed)
-        return open_ends and judgement.hash_equal is not False and not behind
+    def without_failed_hosts(self, stage: Stage) -> Stage | None:
+        """Return the part of a stage that can still run; None if there is none."""
+        if stage.name in ("settle", "reset"):  # only in these are the hosts independent of each other
+            return stage.without(self.failures)
+        if any(step.node in self.failures for step in stage.steps):
+            return None
+        return stage
 
-    def finish(
-        self, survey: Survey, plan: Plan, choice: Choice | None, applier: Driver, begun: float
-    ) -> RecoveryReport:
-        hosts = tuple(
-            host.name
-            for host in self.means.fleet.hosts
-            if host.name not in plan.left_out and host.name not in self.failures
-        )
-        away = dict(plan.left_out) | {name: error.message for name, error in self.failures.items()}
+    def outcome(self, plan: Plan, judgement: Verification, *, lost_a_host: bool) -> str:
+        """Return "recovered"; "partial" if hosts remain to be added; or "check-failed"."""
+        hosts_remain = bool(self.failures or plan.postponed)
+        if judgement.ok:
+            return "partial" if hosts_remain else "recovered"
+        # A missing host can explain a failed check, but never different content or lost revisions.
+        if judgement.hash_equal is False or self.lost_revisions(plan, judgement.revision):
+            return "check-failed"
+        return "partial" if hosts_remain or lost_a_host else "check-failed"
+
+    def lost_revisions(self, plan: Plan, revision: int) -> bool:
+        """Return whether the cluster's `revision` (0 if unknown) is behind the highest one from before the run."""
+        if self.highest is None or revision == 0:
+            return False
+        before = self.highest.revision
+        if plan.revision is not None and before < plan.revision.bump < revision:
+            revision -= plan.revision.bump  # the bump must not hide missing writes
+        return revision < before
+
+    def finish(self, survey: Survey, plan: Plan, choice: Choice | None, driver: Driver, begun: float) -> RecoveryReport:
+        """Verify the cluster, close the run if nothing remains to do, and return the report."""
+        away = dict(plan.left_out)
+        for name, error in self.failures.items():
+            away[name] = error.message
+        hosts = tuple(host.name for host in self.env.fleet.hosts if host.name not in away)
         seen, judgement = self.verify_members(survey, plan, hosts, away)
-        if not judgement.ok:
-            gone = [seen.node(name) for name in hosts if not seen.node(name).accessible]
-            away |= {node.name: trouble.message for node in gone if (trouble := node.problem or node.cli_problem)}
-        unfinished = self.unfinished(plan, judgement, bool(set(away) & set(hosts)))
-        whole = self.means.clock()
-        closed = judgement.ok and not self.failures and not plan.postponed
-        if closed and plan.closing is not None:
-            applier.stage(noting(plan.closing, proof_of(seen, plan)))
-            seen = as_closed(seen, plan.run)
-        in_time = await_servers(seen, self.means.transport, self.means.sleep, self.means.clock)
-        kubernetes = judge_kubernetes(seen, query_control_plane(seen, self.means.transport), just_recovered=in_time)
-        told = with_kubernetes(as_diagnosed(seen, self.wish.dead), kubernetes)
+        lost = {} if judgement.ok else _unreachable(seen, hosts)
+        outcome = self.outcome(plan, judgement, lost_a_host=bool(lost))
+        verified_at = self.env.clock()
+
+        # Any other run stays open on the nodes, so that the same command resumes it.
+        closed = outcome == "recovered"
         proof = proof_of(seen, plan)
-        revisions = [*([proof.revision] if proof else []), *([self.seen.revision] if self.seen else [])]
+        if closed and plan.closing is not None:
+            driver.stage(_with_proof(plan.closing, proof))
+            seen = as_closed(seen, plan.run)
+
+        # The exit code and the next command come from the conclusion of `diagnose`, so that the two never disagree.
+        in_time = await_servers(seen, self.env.transport, self.env.sleep, self.env.clock)
+        kubernetes = judge_kubernetes(seen, query_control_plane(seen, self.env.transport), just_recovered=in_time)
+        told = with_kubernetes(as_diagnosed(seen, self.options.dead), kubernetes)
+        revisions = [each.revision for each in (proof, self.highest) if each is not None]
         return RecoveryReport(
             run=plan.run,
-            outcome="recovered" if closed else "partial" if judgement.ok or unfinished else "check-failed",
+            outcome=outcome,
             remedy=plan.remedy,
             survivor=choice,
             revision_before=max(revisions, default=None),
             revision_after=judgement.revision,
             judgement=replace(judgement, checks=(*judgement.checks, *kubernetes.checks)),
             seconds_to_writable=None if self.writable is None else round(self.writable - begun, 1),
-            seconds_to_whole=round(whole - begun, 1),
+            seconds_to_whole=round(verified_at - begun, 1),
             outcomes=tuple(self.outcomes),
-            left_out=away,
+            left_out=away | lost,
             failures=dict(self.failures),
             missing=told.missing,
             hosts=len(seen.nodes),
-            exit_code=since(told) if closed else 0,
-            next="" if told.verdict is Verdict.HEALTHY else rest_to_do(told, rke=is_rke(seen)),
+            exit_code=_exit_code_after(told) if closed else 0,
+            next="" if told.verdict is Verdict.HEALTHY else _describe_remaining_work(told, rke=is_rke(seen)),
             method=self.method,
             excluded=self.excluded,
             revision=plan.revision,
-            again=once_more(seen, told.diagnosis.seats, self.wish.dead),
+            again=_resume_hint(seen, told.diagnosis.seats, self.options.dead),
         )
 
     def verify_members(
@@ -421,11 +477,11 @@ class _Run:
     ) -> tuple[Survey, Verification]:
         """Verify that `hosts` are healthy members, and that those in `away` are not members."""
         logs = reads_all(survey, plan)
-        foretell(self.means.memory, survey, () if logs else hosts)
+        foretell(self.env.memory, survey, () if logs else hosts)
 
         def wanted(seen: Survey) -> Expectation:
             known = expectation(survey, hosts, away, proof_of(seen, plan))
-            return replace(known, before=self.seen, dead=self.wish.dead)
+            return replace(known, before=self.highest, dead=self.options.dead)
 
         return self.verify(wanted, logs=logs)
 
@@ -433,15 +489,27 @@ class _Run:
         """Verify the cluster, and retry a few times while it is settling, such as when a member has yet to publish
         itself.
         """
+        fleet, transport, memory = self.env.fleet, self.env.transport, self.env.memory
         for attempt in range(limits.VERIFY_LOOKS):
-            fleet, transport, memory = self.means.fleet, self.means.transport, self.means.memory
-            seen, judgement = verify(
-                fleet, transport, wanted, take_survey(fleet, transport, logs=logs, memory=memory), memory
-            )
+            survey = take_survey(fleet, transport, logs=logs, memory=memory)
+            seen, judgement = verify(fleet, transport, wanted, survey, memory)
             if judgement.ok or attempt == limits.VERIFY_LOOKS - 1:
                 break
-            self.means.sleep(limits.VERIFY_PAUSE)
+            self.env.sleep(limits.VERIFY_PAUSE)
         return seen, judgement
+
+
+# --- the result ---
+
+
+def _unreachable(survey: Survey, hosts: Sequence[str]) -> dict[str, str]:
+    """Return the reason for each of these hosts that, or whose runtime, does not respond."""
+    reasons = {}
+    for node in map(survey.node, hosts):
+        problem = node.problem or node.cli_problem
+        if not node.accessible and problem is not None:
+            reasons[node.name] = problem.message
+    return reasons
 
 
 def as_diagnosed(survey: Survey, dead: frozenset[str]) -> Conclusion:
@@ -462,34 +530,43 @@ def as_closed(survey: Survey, run: str) -> Survey:
 
 def judged(report: RecoveryReport) -> RecoveryReport:
     """Return the report of a complete recovery. Otherwise raise an error with the current state and the next command."""
-    judgement = report.judgement
-    bad = joined(
-        "; ", (formatted("{}: {}", c.name, c.detail) for c in (judgement.checks if judgement else ()) if not c.ok)
-    )
+    if report.outcome == "recovered":  # if a check of Kubernetes failed, the report's exit code says so
+        return report
+    failed = []
+    if report.judgement is not None:
+        failed = [check for check in report.judgement.checks if not check.ok]
+    details = joined("; ", (formatted("{}: {}", check.name, check.detail) for check in failed))
+    error: FleetRecoverError
     if report.outcome == "partial":
-        rest = by_host(report.left_out)
-        count = len(judgement.members) if judgement else 0
-        stands = (
-            _("the cluster is available again with {members}", members=counted(count, "member"))
-            if count
-            else _("the cluster is not available yet")
-        )
-        error: FleetRecoverError = StoppedPartWay(
-            _("{state}, {proof_kind}; still to do: {rest}", state=stands, proof_kind=worth(report.survivor), rest=rest)
-            + (_(" (failed checks: {bad})", bad=bad) if bad else ""),
-            hint=report.again,
-        )
-    elif judgement is not None and not judgement.ok and report.outcome != "recovered":  # else only Kubernetes failed
+        error = StoppedPartWay(_describe_partial(report, details), hint=report.again)
+    elif failed:
         again = _("`fleetrecover verify` checks again; run the same command again to finish any missing steps")
-        cure = next((check.cure for check in judgement.checks if not check.ok and check.cure), again)
-        error = CheckFailed(_("all steps completed, but the final check failed: {bad}", bad=bad), hint=cure)
+        cure = next((check.cure for check in failed if check.cure), again)
+        error = CheckFailed(_("all steps completed, but the final check failed: {bad}", bad=details), hint=cure)
     else:
         return report
-    error.report = report  # type: ignore[attr-defined]
+    error.report = report  # type: ignore[union-attr]
     raise error
 
 
-def go_on_or_back(hint: str | None, run: str, *, undoable: bool = True) -> str:
+def _describe_partial(report: RecoveryReport, failed_checks: str) -> str:
+    """Say how far a run has come, and which hosts remain."""
+    state = _("the cluster is not available yet")
+    if report.judgement is not None and report.judgement.members:
+        members = counted(len(report.judgement.members), "member")
+        state = _("the cluster is available again with {members}", members=members)
+    message = _(
+        "{state}, {proof_kind}; still to do: {rest}",
+        state=state,
+        proof_kind=_describe_data(report.survivor),
+        rest=by_host(report.left_out),
+    )
+    if failed_checks:
+        message += _(" (failed checks: {bad})", bad=failed_checks)
+    return message
+
+
+def _resume_or_undo_hint(hint: str | None, run: str, *, undoable: bool = True) -> str:
     """Return the hint on how to resume or undo a run that stopped part-way.
 
     `hint` may name another command, so this one does not say to repeat the same.
@@ -500,33 +577,35 @@ def go_on_or_back(hint: str | None, run: str, *, undoable: bool = True) -> str:
     return _("fix that, then run the same command again to resume{returned}", returned=back)
 
 
-def worth(choice: Choice | None) -> str:
+def _describe_data(choice: Choice | None) -> str:
     """Describe the recovered data. Claim no loss only if that is proven or no survivor had to be chosen."""
     if choice is None or choice.proof is ProofKind.COMPLETE:
         return _("and nothing was lost")
     return _("with {survivor}'s data (best available). The original data is backed up", survivor=choice.survivor)
 
 
-def since(told: Conclusion) -> int:
+def _exit_code_after(told: Conclusion) -> int:
     """Return the exit code of a recovery that passed its check, from the diagnosis of the final survey."""
     serves = told.verdict in (Verdict.HEALTHY, Verdict.DEGRADED)
     return told.exit_code if serves else StoppedPartWay.code
 
 
-def once_more(seen: Survey, members: Sequence[ClusterMember], dead: frozenset[str]) -> str:
+def _resume_hint(seen: Survey, members: Sequence[ClusterMember], dead: frozenset[str]) -> str:
     """Return the hint for a run that stopped part-way. `dead` are the hosts already declared dead.
 
     If no member is healthy it suggests `diagnose`, since the remaining hosts may have no usable data.
     """
-    led = leading(seen)  # a member can lead from another host, on a copy of its disk
-    kept = dead | {seat.host for seat in members if seat.id in led}
-    silent = [node.name for node in seen.nodes if not ssh_responds(node) and node.name not in kept]
-    left = any(ssh_responds(node) for node in seen.nodes)
-    then = Again("recover" if seen.healthy else "diagnose", dead)
-    return formatted("{}{}", RecoveryReport.again, then.if_gone(silent) if left else "")
+    if not any(map(ssh_responds, seen.nodes)):
+        return RecoveryReport.again  # no host would remain if all were declared dead
+    # The leader is never offered for --dead: it can lead from another host, on a copy of its disk.
+    leaders = leading(seen)
+    not_offered = dead | {member.host for member in members if member.id in leaders}
+    silent = [node.name for node in seen.nodes if not ssh_responds(node) and node.name not in not_offered]
+    command = Again("recover" if seen.healthy else "diagnose", dead)
+    return formatted("{}{}", RecoveryReport.again, command.if_gone(silent))
 
 
-def rest_to_do(told: Conclusion, *, rke: bool = False) -> str:
+def _describe_remaining_work(told: Conclusion, *, rke: bool = False) -> str:
     """Describe what is left to do after a successful recovery, with the next command."""
     lacking = [each.advice for each in told.diagnosis.findings if each.waits and each.code == NO_CERTIFICATES.code]
     if lacking:
@@ -536,21 +615,21 @@ def rest_to_do(told: Conclusion, *, rke: bool = False) -> str:
     return formatted("{}. {}", told.diagnosis.why, told.next)
 
 
-def noting(closing: Stage, proof: Proof | None) -> Stage:
+def _with_proof(closing: Stage, proof: Proof | None) -> Stage:
     """Return the closing stage with the reset's proof added, so that every host records it."""
-    lanes = (
-        [replace(step, proof=proof) if isinstance(step, FinishRun) else step for step in lane] for lane in closing.lanes
-    )
-    return replace(closing, lanes=tuple(map(tuple, lanes)))
+
+    def completed(step: Step) -> Step:
+        return replace(step, proof=proof) if isinstance(step, FinishRun) else step
+
+    return replace(closing, lanes=tuple(tuple(map(completed, lane)) for lane in closing.lanes))
 
 
 def proof_of(seen: Survey, plan: Plan) -> Proof | None:
     """Return the reset's proof from the survivor's run directory."""
-    keep = seen.node(plan.survivor).keep(plan.run) if plan.survivor is not None else None
-    return keep.proof if keep else None
+    if plan.survivor is None:
+        return None
+    run_dir = seen.node(plan.survivor).keep(plan.run)
+    return run_dir.proof if run_dir else None
 
 
-def _revision(survey: Survey) -> int | None:
-    """Return the highest revision of any database or running etcd."""
-    found = [node.db.revision for node in survey.nodes if node.db]
-    return max([*found, *(node.status.revision for node in survey.nodes if node.status)], default=None)
+keep_old_names(__name__)

@@ -138,33 +138,43 @@ def carry_out(flow: Flow[P, R], means: Environment) -> R:
 
     Raises Refused, Undetermined, Held or InputError before any change, and StoppedPartWay or CheckFailed after.
     """
-    begun = time.monotonic()
+    surveyed_at = time.monotonic()
     agreed = flow.look(None)
     if isinstance(agreed, NothingToDo):
         return agreed.result
     agreed = replace(agreed, losses=flow.list_losses(agreed))
     flow.confirm(agreed)
 
-    def just_seen() -> bool:
-        return flow.unasked and time.monotonic() - begun < limits.JUST_SEEN
-
-    with hold_nodes(means, agreed.survey.nodes, agreed.run, None if just_seen() else flow.memory) as held:
-        fresh: Observation[P] | NothingToDo[R] = agreed
-        # The nodes can change until they are locked, so the confirmed plan is checked against a survey taken under the
-        # lock.
-        if not (just_seen() and held.at_once):
+    # If a second survey will follow, its probes travel with the request for the lock, which saves a round trip.
+    prefetch = None if _is_current(flow, surveyed_at) else flow.memory
+    with hold_nodes(means, agreed.survey.nodes, agreed.run, prefetch) as lock:
+        # The nodes can change until they are locked: during the prompt, or by the run that held the lock before.
+        if _is_current(flow, surveyed_at) and lock.at_once:
+            fresh: Observation[P] | NothingToDo[R] = agreed
+        else:
             fresh = flow.look(agreed)
         if isinstance(fresh, NothingToDo):
             return fresh.result
         flow.compare(agreed, fresh)
-        fresh = replace(fresh, losses=agreed.losses)
-        record = {**flow.begun(fresh), **losses_field(fresh.losses)}
-        with recorded(means.fleet.cluster, fresh.run, flow.command, record, flow.stopped) as journal:
-            with changing():
-                result = flow.work(fresh, RunHandle(journal, held.token))
-            journal.write("end", **flow.ended(result))
+        return _apply_and_record(flow, replace(fresh, losses=agreed.losses), means.fleet.cluster, lock.token)
+
+
+def _is_current(flow: Flow[P, R], surveyed_at: float) -> bool:
+    """Return whether the first survey still shows the nodes as they are: it was just taken, and no prompt came after it."""
+    return flow.unasked and time.monotonic() - surveyed_at < limits.JUST_SEEN
+
+
+def _apply_and_record(flow: Flow[P, R], seen: Observation[P], cluster: str, token: str) -> R:
+    """Apply the plan between the journal's `begin` and `end` records. The nodes must be locked with `token`."""
+    begin = {**flow.begun(seen), **losses_field(seen.losses)}
+    with recorded(cluster, seen.run, flow.command, begin, flow.stopped) as journal:
+        # From here on, no error may claim that nothing was changed.
         with changing():
-            return flow.judged(result)
+            result = flow.work(seen, RunHandle(journal, token))
+        journal.write("end", **flow.ended(result))
+    # The result is judged after the journal is closed, so that a failed check is recorded with its report.
+    with changing():
+        return flow.judged(result)
 
 
 @contextmanager
@@ -203,8 +213,9 @@ def unless_held(means: Environment, survey: Survey) -> Iterator[None]:
     try:
         yield
     except (Refused, Undetermined):
-        if held := [node for node in survey.nodes if node.hold is not None]:
-            hold_nodes(means, held, "").refuse_living()
+        locked = [node for node in survey.nodes if node.hold is not None]
+        if locked:
+            hold_nodes(means, locked, "").refuse_living()
         raise
 
 
@@ -213,9 +224,19 @@ def new_run(survey: Survey | None = None) -> str:
 
     It sorts after every run on the nodes, even if another bastion's clock was ahead.
     """
-    known = (keep.run for node in survey.nodes for keep in node.keeps) if survey is not None else ()
     moment = datetime.now(UTC)
-    for begun in filter(None, map(started_at, known)):
+    for begun in _start_times(survey):
         with suppress(OverflowError):  # the maximal date is not a real run id
             moment = max(moment, begun + timedelta(seconds=1))
     return f"r{moment:%Y%m%dT%H%M%SZ}-{secrets.token_hex(2)}"
+
+
+def _start_times(survey: Survey | None) -> Iterator[datetime]:
+    """Yield when each run on the nodes was started, if its id says so."""
+    if survey is None:
+        return
+    for node in survey.nodes:
+        for run_dir in node.keeps:
+            started = started_at(run_dir.run)
+            if started is not None:
+                yield started

@@ -97,9 +97,9 @@ def test_one_whose_member_leads_is_never_said_to_be_dead() -> None:
     assert "--dead" not in "; ".join(told(led)[1:])
     again = "`fleetrecover recover --dead etcd3`"
     for where, said in ((seen, True), (led, False)):
-        assert (again in flow.once_more(where, live_seats(where, where.nodes), frozenset())) is said
+        assert (again in flow._resume_hint(where, live_seats(where, where.nodes), frozenset())) is said
     nobody = survey(off(1), off(2))
-    assert "--dead" not in flow.once_more(nobody, (), frozenset()), "nobody is left to go on with"
+    assert "--dead" not in flow._resume_hint(nobody, (), frozenset()), "nobody is left to go on with"
 
 
 def test_one_that_answers_is_never_said_to_be_dead() -> None:

@@ -470,7 +470,12 @@ class TestNotBehind:
         )
         world = World([seen])
         run = flow._Run(
-            world.means(), RecoverOptions(), SimpleNamespace(), "t", failures=failures, seen=SeenRevision(61, "etcd1")
+            world.means(),
+            RecoverOptions(),
+            SimpleNamespace(),
+            "t",
+            failures=failures,
+            highest=SeenRevision(61, "etcd1"),
         )  # type: ignore[arg-type]
         plan = Plan("r1", "prod", Remedy.REPAIR, None, (), None)
         report = run.finish(seen, plan, None, SimpleNamespace(), 0.0)  # type: ignore[arg-type]
@@ -489,11 +494,11 @@ class TestNotBehind:
     ) -> None:
         noted: list[SeenRevision | None] = []
 
-        def applier(self: Any, *_: object) -> None:
-            noted.append(self.seen)
+        def driver_for(self: Any, *_: object) -> None:
+            noted.append(self.highest)
             raise Confirmed
 
-        monkeypatch.setattr(flow._Run, "applier", applier)
+        monkeypatch.setattr(flow._Run, "driver_for", driver_for)
         fleet = FakeFleet.broken(3, wiped=2).survey()
         first = replace(fleet.nodes[0], db=database(18, applied=22))
         with pytest.raises(Confirmed):
@@ -570,8 +575,10 @@ def test_more_is_said_of_the_data_only_where_it_is_proven() -> None:
     choice = diagnose(broken(), RecoverOptions()).choice
     assert choice is not None
     proven, best = (replace(choice, proof=kind) for kind in (ProofKind.COMPLETE, ProofKind.BEST))
-    assert flow.worth(proven) == flow.worth(None) == "and nothing was lost"
-    assert "nothing was lost" not in flow.worth(best) and f"{choice.survivor}'s data" in flow.worth(best)
+    assert flow._describe_data(proven) == flow._describe_data(None) == "and nothing was lost"
+    assert "nothing was lost" not in flow._describe_data(best) and f"{choice.survivor}'s data" in flow._describe_data(
+        best
+    )
 
 
 @pytest.mark.parametrize(("serving", "code"), [(3, 0), (2, 10), (0, 21)])
@@ -580,4 +587,4 @@ def test_whoever_fails_after_the_last_check_makes_no_refusal_of_what_was_done(se
     whole = mended()
     nodes = [replace(n, status=None, members=None, containers=down(i)) for i, n in enumerate(whole.nodes, 1)]
     left = replace(whole, nodes=(*whole.nodes[:serving], *nodes[serving:]))
-    assert flow.since(conclude(left, RecoverOptions())) == code
+    assert flow._exit_code_after(conclude(left, RecoverOptions())) == code
