@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import gc
 import importlib
 import os
@@ -39,6 +40,7 @@ def _english() -> Iterator[None]:
 def _no_go_build(request: pytest.FixtureRequest) -> Iterator[None]:
     """Fail a test that would compile etcd, unless it is marked `slow`."""
 
+    @functools.wraps(gobuild.build)  # tests/compat reads its signature
     def refuse(version: str, *_: object) -> None:
         pytest.fail(f"etcd {version} takes minutes to compile: mark this test slow")
 
