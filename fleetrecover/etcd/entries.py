@@ -11,7 +11,7 @@ import re
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import protobuf
-from fleetrecover.etcd.clock import renew_time
+from fleetrecover.etcd.clock import Renewal, read_renewal
 from fleetrecover.etcd.membership import (
     Attributes,
     Change,
@@ -76,14 +76,20 @@ def kind_name(kind: int) -> str:
 
 
 def renewal(payload: bytes) -> float | None:
-    """Return the `renewTime` of the Kubernetes Lease that an ordinary entry puts, alone or in a transaction; else None."""
+    """Return the time of `renewal_in`."""
+    found = renewal_in(payload)
+    return found.time if found else None
+
+
+def renewal_in(payload: bytes) -> Renewal | None:
+    """Return the Kubernetes Lease that an ordinary entry puts, alone or in a transaction; else None."""
     try:
         for number in (4,) if payload[0] == 0x22 else (6, 2, 2):  # put; or txn, success, put
             payload = protobuf.content(protobuf.message(payload, {number: BYTES}), number)
         put = protobuf.message(payload, {1: BYTES, 2: BYTES})
     except FormatError:
         return None
-    return renew_time(protobuf.content(put, 1), protobuf.content(put, 2))
+    return read_renewal(protobuf.content(put, 1), protobuf.content(put, 2))
 
 
 def parse_entry(name: str, data: bytes, start: int, end: int) -> tuple[int, int, int, int, int]:

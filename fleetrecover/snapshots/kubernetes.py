@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import re
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
 from fleetrecover.etcd import bbolt, protobuf, snapshot
-from fleetrecover.etcd.clock import LEASES, renew_time
+from fleetrecover.etcd.clock import LEASES, Renewal, read_renewal, without_fast_clocks
 
 _ENCRYPTED = re.compile(rb"k8s:enc:(aescbc|aesgcm|secretbox|kms):v[12]:([ -9;-~]{1,253}):")
 """The start of an encrypted value (k8s.io/apiserver, pkg/server/options/encryptionconfig/config.go)."""
+_RENEWALS = 10_000
+"""Enough of the last Lease renewals to have two of every node."""
 
 
 @dataclass(frozen=True)
@@ -31,7 +33,7 @@ def encryption_key(value: bytes) -> str:
 
 def read_content(path: Path) -> KubernetesContent:
     """Read every stored value of a database. Raises FormatError."""
-    renewed: float | None = None
+    renewals: deque[Renewal] = deque(maxlen=_RENEWALS)
     encrypted: dict[bytes, str] = {}
     with path.open("rb") as file:
         for name, rows in bbolt.walk_buckets(snapshot.reader(file), path.name):
@@ -40,9 +42,11 @@ def read_content(path: Path) -> KubernetesContent:
                     continue
                 found = protobuf.message(row, {1: protobuf.BYTES, 5: protobuf.BYTES}, source=path.name)
                 key, value = protobuf.content(found, 1), protobuf.content(found, 5)
-                renewed = renew_time(key, value) or renewed
+                if renewal := read_renewal(key, value):
+                    renewals.append(renewal)
                 if used := encryption_key(value):
                     encrypted[key] = used
                 else:  # The rows are in order of revision, so this one replaces or deletes the object.
                     encrypted.pop(key, None)
-    return KubernetesContent(renewed, Counter(encrypted.values()))
+    times = [each.time for each in without_fast_clocks(list(renewals))]
+    return KubernetesContent(times[-1] if times else None, Counter(encrypted.values()))

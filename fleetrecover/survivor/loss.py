@@ -108,7 +108,10 @@ def _start(survey: Survey, survivor: NodeFacts) -> int | None:
     """Return a time before which the survivor has every write, by the bastion's clock or earlier."""
     if survivor.log is None or survivor.log.renewed is None or (survivor.pair and survivor.pair.base.doubt):
         return None  # a database that is in doubt may lack writes of any age
-    renewed = survivor.log.renewed - max(0.0, *(node.clock_offset or 0.0 for node in survey.nodes))
+    offsets = sorted(node.clock_offset for node in survey.nodes if node.clock_offset is not None)
+    if len(offsets) > 2:
+        offsets.pop()  # the time of the Leases is not that of the one fastest clock (`last_certain_time`)
+    renewed = survivor.log.renewed - max([0.0, *offsets])
     return int(min(renewed, last_entry(survivor) or renewed))
 
 
