@@ -31,6 +31,9 @@ class StoredKey:
 
     value: bytes
     version: int
+    revision: int = 0
+    created: int = 0
+    lease: int = 0
 
 
 @dataclass(frozen=True)
@@ -54,9 +57,11 @@ def batches(sizes: Iterable[tuple[bytes, int]]) -> Iterator[list[bytes]]:
     yield from [batch] if batch else []
 
 
-def reads(keys: Sequence[bytes], *, values: bool = False, prefix: bool = False) -> bytes:
+def reads(keys: Sequence[bytes], *, values: bool = False, prefix: bool = False, revision: int = 0) -> bytes:
     """Return the input of a transaction that only reads."""
     flags = (b"" if values else b"--keys-only ") + (b"--prefix " if prefix else b"")
+    if revision:
+        flags += b"--rev=%d " % revision
     return b"\n" + b"".join(b"get %s-- %s\n" % (flags, _quoted(key)) for key in keys) + b"\n\n"
 
 
@@ -97,8 +102,11 @@ def parse_transaction(result: Result) -> TxnResult:
         if isinstance(part, dict):
             yield from part.get("kvs") or (row for each in part.values() for row in rows(each))
 
-    found = (row for response in document.get("responses") or () for row in rows(response))
-    keys = {b64decode(row["key"]): StoredKey(b64decode(row.get("value", "")), int(row["version"])) for row in found}
+    keys = {}
+    for response in document.get("responses") or ():
+        for row in rows(response):
+            numbers = (int(row.get(name, 0)) for name in ("version", "mod_revision", "create_revision", "lease"))
+            keys[b64decode(row["key"])] = StoredKey(b64decode(row.get("value", "")), *numbers)
     return TxnResult(bool(document.get("succeeded")), keys)
 
 
@@ -113,3 +121,24 @@ def file_times(path: str) -> Probe[tuple[int, int]]:
         return created, written
 
     return Probe(Command("file-times", script, timeout=limits.PEEK), parse)
+
+
+def root_pages(path: str) -> Probe[dict[int, bytes]]:
+    """Read a database's meta pages and the root page that each names, at once. The result maps offsets to bytes."""
+    # A meta page has the page size at byte 24, and the id of the root page at byte 32.
+    script = f"""f={quote(path)}
+size=$(($(od -An -tu4 -j24 -N4 "$f")))
+pages() {{ dd if="$f" bs="$size" skip="$1" count="$2" 2>/dev/null | base64; }}
+metas=$(pages 0 2)
+for at in 32 $((size + 32)); do
+  root=$(($(echo "$metas" | base64 -d 2>/dev/null | od -An -tu8 -j"$at" -N8)))
+  echo "@$((root * size)):"; pages "$root" 4
+done
+echo "@0:$metas"
+"""
+
+    def parse(result: Result) -> dict[int, bytes]:
+        parts = (part.split(":") for part in result.text.split("@")[1:])
+        return {whole(offset): b64decode(data) for offset, data in parts}
+
+    return Probe(Command("root-pages", script, timeout=limits.PEEK, most=bounds.MIB), parse)

@@ -471,8 +471,8 @@ _SMALL = ("meta", "cluster", "members", "members_removed", "alarm", "auth", "aut
 _FEW = 16  # pages in one level of the small buckets, unless they have hundreds of users or removed members
 
 
-def facts_plan(source: str = "db", size: int | None = None) -> Plan[DbFacts]:
-    """Plan the reading of DbFacts without `keys`; see `read_facts`."""
+def facts_plan(source: str = "db", size: int | None = None, *, last_key: bool = True) -> Plan[DbFacts]:
+    """Plan the reading of DbFacts without `keys`; see `read_facts`. Without `last_key` the revision is only a lower bound."""
     meta = yield from _metas(source)
     if size is not None and meta.high_water * meta.page_size > size:
         raise FormatError(
@@ -495,11 +495,14 @@ def facts_plan(source: str = "db", size: int | None = None) -> Plan[DbFacts]:
         )
     small = [name for name in _SMALL if name.encode() in buckets]
     plans: list[Plan[Any]] = [tree.contents(buckets[name.encode()]) for name in small]
-    *contents, last_key = yield from together([*plans, tree.last_key(buckets[b"key"])])
+    if last_key:
+        *contents, last = yield from together([*plans, tree.last_key(buckets[b"key"])])
+    else:
+        contents, last = (yield from together(plans)), None
     found: dict[str, dict[bytes, bytes]] = {
         name: {key: value for __, key, value in pairs} for name, pairs in zip(small, contents, strict=True)
     }
-    return _facts(meta, source, found, last_key, tuple(sorted(name.decode("utf-8", "replace") for name in buckets)))
+    return _facts(meta, source, found, last, tuple(sorted(name.decode("utf-8", "replace") for name in buckets)))
 
 
 def read_facts(

@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import hashlib
 import sqlite3
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from itertools import islice, zip_longest
 from typing import IO, NamedTuple
 
 from fleetrecover.etcd import bbolt, protobuf
@@ -25,6 +26,7 @@ _SCHEMA = """
     CREATE INDEX deletions ON writes (revision, sub) WHERE version = 0;
 """
 _NEWEST = "ORDER BY revision DESC, sub DESC"
+_COMPARED_ROWS = 100_000
 FROM_KEY = b"\0"
 """The end of a range that has no end."""
 
@@ -55,6 +57,16 @@ class KeyWrite(NamedTuple):
 def revision_key(revision: int, sub: int = 0) -> bytes:
     """Encode a revision as etcd's database does."""
     return revision.to_bytes(8, "big") + b"_" + sub.to_bytes(8, "big")
+
+
+def encode_row(key: bytes, created: int, revision: int, version: int, value: bytes, lease: int) -> bytes:
+    """Encode one version of a key as etcd's database does."""
+    row = bytes_field(1, key) + number_field(2, created) + number_field(3, revision) + number_field(4, version)
+    if value:
+        row += bytes_field(5, value)
+    if lease:
+        row += number_field(6, lease & MASK64)
+    return row
 
 
 def prefix_end(prefix: bytes) -> bytes:
@@ -108,14 +120,7 @@ class KeyHistory:
         """Write a key in the next revision."""
         before, revision = self.get(key), self.last + 1
         created, version = (before.created, before.version + 1) if before else (revision, 1)
-        row = b"".join(
-            (
-                bytes_field(1, key),
-                *(number_field(2, created), number_field(3, revision), number_field(4, version)),
-                bytes_field(5, value) if value else b"",
-                number_field(6, lease & MASK64) if lease else b"",
-            )
-        )
+        row = encode_row(key, created, revision, version, value, lease)
         self._append(key, revision, self._sub, created, version, lease, row)
         self._sub += 1
 
@@ -181,6 +186,23 @@ class KeyHistory:
         """Return a write's value."""
         return next((each.data for each in protobuf.fields(self.row(write)) if each.number == 5), b"")
 
+    def has_keys(self, keys: Iterable[tuple[bytes, int]], at: int) -> bool:
+        """Return whether exactly these keys exist at a revision. They are given in order, each with its mod_revision."""
+        ours = ((write.key, write.revision) for write in self.under(b"", at))
+        return all(one == other for one, other in zip_longest(ours, keys))
+
+    def has_rows_of(self, read: ReadPages) -> bool:
+        """Return whether every write of another database, up to `last`, has the same value here. Raises FormatError."""
+        for name, rows in bbolt.walk_buckets(read):
+            while name == b"key":
+                some = islice(rows, _COMPARED_ROWS)
+                digests = {position[:17]: hashlib.sha256(position + row).digest() for position, row in some}
+                if not digests:
+                    break
+                if self.first_difference(digests) is not None:
+                    return False
+        return True
+
     def first_difference(self, digests: Mapping[bytes, bytes]) -> int | None:
         """Return the first revision at which another database differs, given its `bbolt.writes_plan`; None if there is none."""
         shared = {key: value for key, value in digests.items() if key < revision_key(self.last + 1)}
@@ -191,7 +213,7 @@ class KeyHistory:
             theirs = shared.pop(write.row_key[:17], None)
             if theirs is not None and theirs != hashlib.sha256(write.row_key + self.row(write)).digest():
                 return write.revision
-        # A live file can show a freed page, with rows that were compacted before our base was taken.
+        # The other database can still have rows that were compacted before our base was taken.
         return min((found for key in shared if (found := int.from_bytes(key[:8], "big")) > self.first), default=None)
 
     def _at(self, at: int | None) -> int:

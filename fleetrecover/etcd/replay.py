@@ -1,8 +1,7 @@
 """Apply the committed requests of a WAL to a history, as etcd does, but keep what etcd compacts.
 
-The rules are those of server/etcdserver/apply.go and txn/txn.go (3.4 to 3.7); `requests.py` has the formats. Also used:
-CompactionRequest {1 revision}, LeaseGrantRequest {1 TTL, 2 id}, LeaseRevokeRequest {1 id}, AlarmRequest {1 action, 2 member,
-3 alarm}, RequestHeader {3 auth revision}, Compare {7 value, 8 lease}.
+The rules are those of server/etcdserver/apply.go and txn/txn.go (3.4 to 3.7). The field numbers are those of
+api/etcdserverpb/raft_internal.proto and rpc.proto.
 
 Roles are not evaluated, so a write that etcd denied to a known user is applied here. No result may be used before it has
 been compared with a member's database: see test_a_denied_write_makes_the_replay_differ_from_the_member.
@@ -12,7 +11,7 @@ from __future__ import annotations
 
 import operator
 from collections.abc import Callable, Iterator
-from itertools import chain
+from enum import IntEnum
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import protobuf
@@ -24,15 +23,103 @@ from fleetrecover.etcd.requests import entries_in
 from fleetrecover.etcd.salvage import UnbrokenLog
 from fleetrecover.language import _
 
-_Message = dict[int, Field]
-_Operation = tuple[int, _Message]
-_RANGE, _PUT, _DELETE, _TXN = 1, 2, 3, 4
+
+class _Request(IntEnum):
+    """The fields of InternalRaftRequest."""
+
+    PUT = 4
+    DELETE_RANGE = 5
+    TXN = 6
+    COMPACTION = 7
+    LEASE_GRANT = 8
+    LEASE_REVOKE = 9
+    ALARM = 10
+    HEADER = 100
+
+
+class _AuthChange(IntEnum):
+    """The fields of InternalRaftRequest that change users, roles or authentication."""
+
+    ENABLE = 1000
+    DISABLE = 1011
+    USER_ADD = 1100
+    USER_DELETE = 1101
+    USER_CHANGE_PASSWORD = 1103
+    USER_GRANT_ROLE = 1104
+    USER_REVOKE_ROLE = 1105
+    ROLE_ADD = 1200
+    ROLE_DELETE = 1201
+    ROLE_GRANT_PERMISSION = 1203
+    ROLE_REVOKE_PERMISSION = 1204
+
+
+class _Op(IntEnum):
+    """The fields of RequestOp."""
+
+    RANGE = 1
+    PUT = 2
+    DELETE_RANGE = 3
+    TXN = 4
+
+
+class _Put(IntEnum):
+    KEY = 1
+    VALUE = 2
+    LEASE = 3
+    IGNORE_VALUE = 5
+    IGNORE_LEASE = 6
+
+
+class _Range(IntEnum):
+    """The fields of RangeRequest. DeleteRangeRequest shares the first two."""
+
+    KEY = 1
+    END = 2
+    REVISION = 4
+
+
+class _Txn(IntEnum):
+    COMPARE = 1
+    SUCCESS = 2
+    FAILURE = 3
+
+
+class _Compare(IntEnum):
+    RESULT = 1
+    TARGET = 2
+    KEY = 3
+    VERSION = 4
+    CREATE_REVISION = 5
+    MOD_REVISION = 6
+    VALUE = 7
+    LEASE = 8
+    RANGE_END = 64
+
+
+class _Alarm(IntEnum):
+    ACTION = 1
+    MEMBER = 2
+    KIND = 3
+
+
+_HEADER_AUTH_REVISION = 3
+_COMPACTION_REVISION = 1
+_GRANT_TTL, _GRANT_ID = 1, 2
+_REVOKE_ID = 1
+_ACTIVATE, _DEACTIVATE = 1, 2
+_V2_REQUEST = b"\x08"
+"""The first byte of a request to the v2 store."""
+
+_WRITES: dict[int, _Op] = {_Request.PUT: _Op.PUT, _Request.DELETE_RANGE: _Op.DELETE_RANGE, _Request.TXN: _Op.TXN}
+_AUTH_CHANGES = frozenset(_AuthChange)
 _RESULTS = (operator.eq, operator.gt, operator.lt, operator.ne)
-_VALUE = 3
-_AUTH_ENABLE, _AUTH_DISABLE = 1000, 1011
-_USER_CHANGES = frozenset((_AUTH_ENABLE, _AUTH_DISABLE, 1100, 1101, 1103, 1104, 1105, 1200, 1201, 1203, 1204))
+"""The test for each value of Compare.result."""
+_TARGETS = (_Compare.VERSION, _Compare.CREATE_REVISION, _Compare.MOD_REVISION, _Compare.VALUE, _Compare.LEASE)
+"""The field with the operand, for each value of Compare.target."""
 _MAX_TTL = 9_000_000_000
 _MAX_NESTING = 128
+
+_Message = dict[int, Field]
 
 
 def check_reach(wal: UnbrokenLog, index: int, end: int) -> None:
@@ -44,23 +131,47 @@ def check_reach(wal: UnbrokenLog, index: int, end: int) -> None:
         )
 
 
-def replay(history: KeyHistory, wal: UnbrokenLog, end: int, applied: Callable[[int], None]) -> None:
+def replay(
+    history: KeyHistory,
+    wal: UnbrokenLog,
+    end: int,
+    applied: Callable[[int], None],
+    *,
+    until: int | None = None,
+    version: tuple[int, ...] = (),
+) -> None:
     """Apply the entries after the history's base, up to the committed index `end`. Raises FormatError.
 
-    `applied` is called with the index of each entry once it is applied.
+    It stops earlier at the revision `until`. `applied` is called with the index of each entry once it is applied.
+    `version` is that of the etcd that applied them.
     """
-    entries, index, state = wal.log.entries, history.base.consistent_index, _State(history)
-    check_reach(wal, index, end)
+    start = history.base.consistent_index
+    check_reach(wal, start, end)
+    state = _State(history, version)
+    for index, request in _requests(wal, start, end):
+        if history.last == until:
+            return
+        state.apply(request)
+        applied(index)
+
+
+def _requests(wal: UnbrokenLog, index: int, end: int) -> Iterator[tuple[int, _Message]]:
+    """Yield each entry after `index` up to `end`, with its v3 request, which may be empty. Raises FormatError."""
     for name in wal.log.segments:
-        data = wal.files.read(name)[: wal.log.tail.offset if name == wal.log.tail.segment else None]
+        data = wal.files.read(name)
+        if name == wal.log.tail.segment:
+            data = data[: wal.log.tail.offset]
         for kind, term, at, start, stop in entries_in(name, data):
-            # An entry that a later leader replaced has another term.
-            if at == index + 1 <= end and term == entries.term_at(at):
-                index = at
-                if kind == ENTRY_NORMAL and data[start : start + 1] != b"\x08":  # else a request to the v2 store
-                    state.apply(_message(data[start:stop]))
-                applied(index)
-        del data  # before the next one is read
+            if at != index + 1 or at > end:
+                continue
+            if term != wal.log.entries.term_at(at):  # a later leader replaced this entry
+                continue
+            index = at
+            if kind == ENTRY_NORMAL and not data.startswith(_V2_REQUEST, start):
+                yield index, _message(data[start:stop])
+            else:
+                yield index, {}
+        del data  # so that only one segment is in memory
     if index != end:
         raise FormatError(_("the WAL lacks entry {index}", index=index + 1))
 
@@ -72,112 +183,182 @@ def _message(data: bytes) -> _Message:
 class _State:
     """What decides the outcome of a request besides the keys: the compaction, the alarms and authentication."""
 
-    def __init__(self, history: KeyHistory) -> None:
-        self.history, self.compacted, self.auth = history, history.first, history.base.auth_enabled
+    def __init__(self, history: KeyHistory, version: tuple[int, ...]) -> None:
+        self.history = history
+        self.compacted = history.first
+        self.auth_enabled = history.base.auth_enabled
         self.alarms = {(alarm.member_id, alarm.kind) for alarm in history.base.alarms}
+        self.counts_nested_puts = version >= (3, 6)  # storage/quota.go
 
-    def raised(self, kind: str) -> bool:
+    def is_raised(self, kind: str) -> bool:
         return any(each == kind for __, each in self.alarms)
 
-    def apply(self, request: _Message) -> None:
-        history = self.history
-        anonymous = self.auth and not number(_message(content(request, 100)), 3)
-        for which, part in request.items():
-            if which in _USER_CHANGES and not anonymous:
-                history.users_changed = history.users_changed or history.last
-                self.auth = {_AUTH_ENABLE: True, _AUTH_DISABLE: False}.get(which, self.auth)
-            elif which == 10:
-                self.alarm(_message(part.data))
-            elif self.alarms and self.raised("CORRUPT"):
-                continue
-            elif which in (4, 5, 6) and not anonymous:
-                self.write(which - 2, part.data)
-            elif which == 7 and self.compacted < (revision := number(_message(part.data), 1)) <= history.last:
-                self.compacted = revision
-            elif which == 8 and not self.raised("NOSPACE"):
-                self.grant(_message(part.data))
-            elif which == 9:
-                self.revoke(signed(number(_message(part.data), 1)))
-        history.commit()
+    def is_anonymous(self, request: _Message) -> bool:
+        """Return whether etcd denied a request because it came without a user."""
+        if not self.auth_enabled:
+            return False
+        header = _message(content(request, _Request.HEADER))
+        return not number(header, _HEADER_AUTH_REVISION)
 
-    def alarm(self, request: _Message) -> None:
-        action, alarm = number(request, 1), (number(request, 2), ALARMS.get(number(request, 3), ""))
-        if action:
-            (self.alarms.add if action == 1 else self.alarms.discard)(alarm)
+    def apply(self, request: _Message) -> None:
+        permitted = not self.is_anonymous(request)
+        for which, part in request.items():
+            if which in _AUTH_CHANGES and permitted:
+                self.change_auth(which)
+            elif which == _Request.ALARM:
+                self.change_alarm(_message(part.data))
+            elif self.is_raised("CORRUPT"):  # etcd rejects all of the following
+                continue
+            elif which in _WRITES and permitted:
+                self.write(_WRITES[which], part.data)
+            elif which == _Request.COMPACTION:
+                self.compact(_message(part.data))
+            elif which == _Request.LEASE_GRANT:
+                self.grant(_message(part.data))
+            elif which == _Request.LEASE_REVOKE:
+                self.revoke(_message(part.data))
+        self.history.commit()
+
+    def change_auth(self, which: int) -> None:
+        if self.history.users_changed is None:
+            self.history.users_changed = self.history.last
+        if which in (_AuthChange.ENABLE, _AuthChange.DISABLE):
+            self.auth_enabled = which == _AuthChange.ENABLE
+
+    def change_alarm(self, request: _Message) -> None:
+        kind = ALARMS.get(number(request, _Alarm.KIND), "")
+        alarm = (number(request, _Alarm.MEMBER), kind)
+        action = number(request, _Alarm.ACTION)
+        if action == _ACTIVATE:
+            self.alarms.add(alarm)
+        elif action == _DEACTIVATE:
+            self.alarms.discard(alarm)
+
+    def compact(self, request: _Message) -> None:
+        revision = number(request, _COMPACTION_REVISION)
+        if self.compacted < revision <= self.history.last:
+            self.compacted = revision
 
     def has_lease(self, lease: int) -> bool:
-        return lease in self.history.leases and self.history.leases[lease][2] is None
+        if lease not in self.history.leases:
+            return False
+        __, __, revoked = self.history.leases[lease]
+        return revoked is None
 
     def grant(self, request: _Message) -> None:
-        ttl, lease = signed(number(request, 1)), signed(number(request, 2))
-        if lease and ttl <= _MAX_TTL and not self.has_lease(lease):
-            self.history.leases[lease] = (max(ttl, 1), self.history.last, None)
+        ttl = signed(number(request, _GRANT_TTL))
+        lease = signed(number(request, _GRANT_ID))
+        if not lease or ttl > _MAX_TTL or self.has_lease(lease) or self.is_raised("NOSPACE"):
+            return
+        self.history.leases[lease] = (max(ttl, 1), self.history.last, None)
 
-    def revoke(self, lease: int) -> None:
-        history = self.history
-        if self.has_lease(lease):
-            history.leases[lease] = (*history.leases[lease][:2], history.last)
-            for key in history.attached(lease):
-                history.delete(key)
+    def revoke(self, request: _Message) -> None:
+        lease = signed(number(request, _REVOKE_ID))
+        if not self.has_lease(lease):
+            return
+        ttl, granted, __ = self.history.leases[lease]
+        self.history.leases[lease] = (ttl, granted, self.history.last)
+        for key in self.history.attached(lease):
+            self.history.delete(key)
 
     def write(self, kind: int, data: bytes) -> None:
-        """Apply a put, a deletion or a transaction. All comparisons and checks see the keys as they were before it."""
-        if self.alarms and self.raised("NOSPACE") and _needs_space(kind, data):
+        """Apply a put, a deletion or a transaction."""
+        if self.is_raised("NOSPACE") and self.needs_space(kind, data, 0):
             return
-        operations = list(self.path(kind, data, 0))
-        if not all(self.passes(*each) for each in operations):
+        # etcd makes all comparisons and checks before the first write, and one failed check rejects the whole request.
+        operations = list(self.chosen_operations(kind, data, 0))
+        if not all(self.is_valid(which, operation) for which, operation in operations):
             return
-        history = self.history
         for which, operation in operations:
-            key = content(operation, 1)
-            if which == _DELETE:
-                for found in list(history.between(key, content(operation, 2))):
-                    history.delete(found.key)
-            elif which == _PUT:
-                keeps_value, keeps_lease = number(operation, 5), number(operation, 6)
-                before = history.get(key) if keeps_value or keeps_lease else None
-                value = history.value(before) if before and keeps_value else content(operation, 2)
-                history.put(key, value, before.lease if before and keeps_lease else signed(number(operation, 3)))
+            if which == _Op.PUT:
+                self.put(operation)
+            elif which == _Op.DELETE_RANGE:
+                for found in self.keys_in(content(operation, _Range.KEY), content(operation, _Range.END)):
+                    self.history.delete(found.key)
 
-    def path(self, kind: int, data: bytes, depth: int) -> Iterator[_Operation]:
+    def put(self, request: _Message) -> None:
+        key = content(request, _Put.KEY)
+        value = content(request, _Put.VALUE)
+        lease = signed(number(request, _Put.LEASE))
+        if _keeps_a_part(request) and (before := self.history.get(key)):
+            if number(request, _Put.IGNORE_VALUE):
+                value = self.history.value(before)
+            if number(request, _Put.IGNORE_LEASE):
+                lease = before.lease
+        self.history.put(key, value, lease)
+
+    def keys_in(self, key: bytes, end: bytes) -> list[KeyWrite]:
+        if end:
+            return list(self.history.between(key, end))
+        found = self.history.get(key)
+        return [found] if found else []
+
+    def needs_space(self, kind: int, data: bytes, depth: int) -> bool:
+        """Return whether NOSPACE rejects a request: a put, or a transaction with a put in either branch."""
+        if kind != _Op.TXN:
+            return kind == _Op.PUT
+        if depth and not self.counts_nested_puts:
+            return False
+        operations = _operations(list(protobuf.fields(data)), (_Txn.SUCCESS, _Txn.FAILURE), depth)
+        return any(self.needs_space(each.number, each.data, depth + 1) for each in operations)
+
+    def chosen_operations(self, kind: int, data: bytes, depth: int) -> Iterator[tuple[int, _Message]]:
         """Yield the operations in the branches that the comparisons choose."""
-        if kind != _TXN:
+        if kind != _Op.TXN:
             yield kind, _message(data)
             return
-        if depth > _MAX_NESTING:
-            raise FormatError(_("transactions are nested too deeply"))
         parts = list(protobuf.fields(data))
-        branch = 2 if all(self.holds(_message(each.data)) for each in parts if each.number == 1) else 3
-        for operation in chain.from_iterable(protobuf.fields(each.data) for each in parts if each.number == branch):
-            yield from self.path(operation.number, operation.data, depth + 1)
+        branch = _Txn.SUCCESS
+        for part in parts:
+            if part.number == _Txn.COMPARE and not self.holds(_message(part.data)):
+                branch = _Txn.FAILURE
+        for operation in _operations(parts, (branch,), depth):
+            yield from self.chosen_operations(operation.number, operation.data, depth + 1)
 
     def holds(self, compare: _Message) -> bool:
-        history, result, target = self.history, number(compare, 1), number(compare, 2)
-        if result >= len(_RESULTS) or target > 4:
-            raise FormatError(_("a transaction has a comparison that is not known"))
-        key, end = content(compare, 3), content(compare, 64)
-        found = list(history.between(key, end)) if end else list(filter(None, [history.get(key)]))
-        if target == _VALUE:
-            return bool(found) and all(_RESULTS[result](history.value(each), content(compare, 7)) for each in found)
-        numbers = [_numbers(each)[target] for each in found] or [0]
-        return all(_RESULTS[result](each, signed(number(compare, 4 + target))) for each in numbers)
+        try:
+            test = _RESULTS[number(compare, _Compare.RESULT)]
+            target = _TARGETS[number(compare, _Compare.TARGET)]
+        except IndexError:
+            raise FormatError(_("a transaction has a comparison that is not known")) from None
+        found = self.keys_in(content(compare, _Compare.KEY), content(compare, _Compare.RANGE_END))
+        if target == _Compare.VALUE:  # an absent key fails every comparison of values
+            return bool(found) and all(test(self.history.value(each), content(compare, target)) for each in found)
+        operand = signed(number(compare, target))
+        if not found:  # all numbers of an absent key are 0
+            return bool(test(0, operand))
+        return all(test(_compared_number(each, target), operand) for each in found)
 
-    def passes(self, kind: int, operation: _Message) -> bool:
-        if kind == _RANGE:
-            return not (revision := number(operation, 4)) or self.compacted <= revision <= self.history.last
-        if kind != _PUT:
+    def is_valid(self, kind: int, operation: _Message) -> bool:
+        if kind == _Op.RANGE:
+            revision = number(operation, _Range.REVISION)
+            return not revision or self.compacted <= revision <= self.history.last
+        if kind != _Op.PUT:
             return True
-        if (number(operation, 5) or number(operation, 6)) and self.history.get(content(operation, 1)) is None:
+        if _keeps_a_part(operation) and self.history.get(content(operation, _Put.KEY)) is None:
             return False
-        return not (lease := signed(number(operation, 3))) or self.has_lease(lease)
+        lease = signed(number(operation, _Put.LEASE))
+        return not lease or self.has_lease(lease)
 
 
-def _numbers(write: KeyWrite) -> tuple[int, ...]:
-    """Return what a comparison can look at, in the order of Compare's targets. The value has no number."""
-    return write.version, write.created, write.revision, 0, write.lease
+def _operations(transaction: list[Field], branches: tuple[_Txn, ...], depth: int) -> Iterator[Field]:
+    if depth > _MAX_NESTING:
+        raise FormatError(_("transactions are nested too deeply"))
+    for part in transaction:
+        if part.number in branches:
+            yield from protobuf.fields(part.data)
 
 
-def _needs_space(kind: int, data: bytes) -> bool:
-    """Return whether NOSPACE rejects a request: a put, or a transaction with a put directly in either branch."""
-    branches = (each.data for each in protobuf.fields(data) if each.number in (2, 3)) if kind == _TXN else ()
-    return kind == _PUT or any(_PUT in _message(each) for each in branches)
+def _keeps_a_part(put: _Message) -> bool:
+    """Return whether a put keeps the key's value or lease, and therefore needs the key to exist."""
+    return bool(number(put, _Put.IGNORE_VALUE) or number(put, _Put.IGNORE_LEASE))
+
+
+def _compared_number(write: KeyWrite, target: _Compare) -> int:
+    if target == _Compare.MOD_REVISION:
+        return write.revision
+    if target == _Compare.CREATE_REVISION:
+        return write.created
+    if target == _Compare.VERSION:
+        return write.version
+    return write.lease

@@ -1,38 +1,34 @@
 """Open a cluster's history on this machine: a snapshot, with a member's committed WAL replayed on it.
 
-The members' files are only read. A replay counts only if it arrives at the revision and the last writes of that member's own
-database. Where no snapshot pairs with the WAL, the history is what the running cluster has not compacted.
+The members are only read. A replay counts only if it arrives at that member's own keys, each at the same revision. Where no
+snapshot pairs with the WAL, the history is what the running cluster has not compacted.
 """
 
 from __future__ import annotations
 
 import errno
 import io
-import posixpath
 import sqlite3
 import time
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import ExitStack, closing, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field, replace
 from datetime import datetime
-from functools import cached_property, partial
+from functools import cached_property
 from pathlib import Path
-from typing import IO, TypeVar
+from typing import IO
 
-from fleetrecover import bounds, limits
+from fleetrecover import limits
+from fleetrecover.apply.distributions import provide_binaries
 from fleetrecover.apply.events import Events
-from fleetrecover.commands import history as commands
-from fleetrecover.commands import probes
 from fleetrecover.diagnosis.advice import refuse_without_rights
-from fleetrecover.diagnosis.suggestions import Rerun
-from fleetrecover.errors import FormatError, InputError, Refused, RemoteError
-from fleetrecover.etcd import snapshot, wal
-from fleetrecover.etcd.bbolt import DbFacts, Ranges
-from fleetrecover.etcd.clock import LEASES, RevisionClock, renew_time
+from fleetrecover.errors import FormatError, InputError, Refused
+from fleetrecover.etcd import snapshot
+from fleetrecover.etcd.bbolt import Ranges
+from fleetrecover.etcd.clock import LEASES, Renewal, RevisionClock, disagreement, read_renewal, without_fast_clocks
 from fleetrecover.etcd.history import KeyHistory
 from fleetrecover.etcd.replay import check_reach, replay
 from fleetrecover.etcd.rewind import write_database, write_snapshot
-from fleetrecover.etcd.salvage import LogFiles, UnbrokenLog, unbroken_log
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Transport
@@ -40,23 +36,27 @@ from fleetrecover.snapshots.archive import base_name
 from fleetrecover.snapshots.bucket import BucketStore
 from fleetrecover.snapshots.catalogue import AHEAD, SnapshotRow
 from fleetrecover.snapshots.listing import hosts_by_name
-from fleetrecover.snapshots.reach import snapshots_by_name, wal_files
+from fleetrecover.snapshots.reach import snapshots_by_name
 from fleetrecover.snapshots.save import source_of, take
 from fleetrecover.snapshots.store import obtain
-from fleetrecover.snapshots.transfer import Obtained, Progress, fetch, look_inside, sha256_of
-from fleetrecover.survey.reader import NodeReader, read_last_writes, read_remote_db
+from fleetrecover.snapshots.transfer import Obtained, Progress, look_inside, sha256_of
+from fleetrecover.snapshots.wal_copy import WalCopier, WalCopy
+from fleetrecover.survey.live import RunningMember
 from fleetrecover.util.moments import Moment, zoned
 from fleetrecover.util.signals import scratch
+from fleetrecover.util.text import version_numbers
 
-_ATTEMPTS = 3
-_T = TypeVar("_T")
+
+class _OutOfReach(FormatError):
+    """A snapshot is from before the WAL, a restore or a revision bump. That limits the history, and is no fault."""
 
 
 @dataclass(frozen=True)
 class OpenHistory:
     """A history and its origin. `snapshot` is empty if none was needed, and `member` if no WAL or live database was.
 
-    `unpaired` has the reason against each snapshot that would have reached further back, oldest first.
+    `unpaired` has the reason against each snapshot that would have reached further back, oldest first. `failure` says why
+    a part that should be within reach could not be read.
     """
 
     keys: KeyHistory
@@ -64,22 +64,48 @@ class OpenHistory:
     member: str = ""
     replayed: bool = False
     unpaired: Mapping[str, str] = field(default_factory=dict)
+    failure: str = ""
+
+    @cached_property
+    def _renewals(self) -> list[Renewal]:
+        renewals = []
+        for write in self.keys.writes(LEASES):
+            if renewal := read_renewal(write.key, self.keys.value(write), write.revision):
+                renewals.append(renewal)
+        return renewals
 
     @cached_property
     def clock(self) -> RevisionClock:
         """The times of the revisions; empty without Kubernetes."""
-        leases = (each for each in self.keys.writes(LEASES) if not each.deleted)
-        renewals = ((each.revision, renew_time(each.key, self.keys.value(each))) for each in leases)
-        return RevisionClock(((at, when) for at, when in renewals if when), time.time() + AHEAD.total_seconds())
+        times = ((each.revision, each.time) for each in without_fast_clocks(self._renewals))
+        return RevisionClock(times, time.time() + AHEAD.total_seconds())
+
+    @property
+    def clock_warning(self) -> str:
+        """A message if the nodes' clocks disagree, else empty."""
+        found = disagreement(self._renewals)
+        if found is None:
+            return ""
+        ahead, behind = found
+        return _(
+            "the clock of {ahead} was about {seconds:,.0f} s ahead of {behind}. Times follow the majority of the "
+            "nodes, or without one the faster clock",
+            ahead=ahead.writer,
+            behind=behind.writer,
+            seconds=ahead.time - behind.time,
+        )
 
     @property
     def source(self) -> str:
         """Where the history comes from, for a person."""
-        if not self.replayed:
-            live = _("the revisions that {member} has not compacted", member=self.member)
-            return _("snapshot {name}", name=self.snapshot) if self.snapshot else live
-        whole = _("the WAL of {member}", member=self.member)
-        return _("snapshot {name} and {wal}", name=self.snapshot, wal=whole) if self.snapshot else whole
+        wal = _("the WAL of {member}", member=self.member)
+        if self.replayed and self.snapshot:
+            return _("snapshot {name} and {wal}", name=self.snapshot, wal=wal)
+        if self.replayed:
+            return wal
+        if self.snapshot:
+            return _("snapshot {name}", name=self.snapshot)
+        return _("the revisions that {member} has not compacted", member=self.member)
 
     def dated(self, revision: int) -> str:
         """Return a revision with its approximate time, if that is known."""
@@ -96,45 +122,40 @@ class OpenHistory:
 
     def revision_at(self, moment: Moment, hint: str) -> int:
         """Return the revision that a moment means. Raises Refused with `hint` if it is before the history."""
-        if moment.time is not None and not self.clock:
+        revision = self.since(moment)
+        if self.keys.first <= revision <= self.keys.last:
+            return revision
+        asked = zoned(moment.time) if moment.time else _("revision {revision}", revision=revision)
+        problem = _("{moment} cannot be reached", moment=asked)
+        raise self.refusal(problem, hint if revision < self.keys.first else None)
+
+    def since(self, moment: Moment) -> int:
+        """Return the first revision that may be at or after a moment. Raises Refused for a time if there is no clock."""
+        if moment.time is None:
+            return moment.revision
+        if not self.clock:
             raise Refused(
                 _("the history has no times, because it has no readable Kubernetes Lease; nothing was changed"),
                 hint=_("give a revision from {first} to {last}", first=self.keys.first, last=self.keys.last),
             )
-        revision = (self.clock.before(moment.time.timestamp()) or 0) if moment.time else moment.revision
-        if not self.keys.first <= revision <= self.keys.last:
-            asked = zoned(moment.time) if moment.time else _("revision {revision}", revision=revision)
-            problem = _("{moment} cannot be reached", moment=asked)
-            raise self.refusal(problem, hint if revision < self.keys.first else None)
-        return revision
-
-    def since(self, moment: Moment) -> int:
-        """Return the first revision that may be at or after a moment. Raises Refused for a time if there is no clock."""
-        if moment.time is None or not self.clock:
-            return moment.revision or self.revision_at(moment, "")
         return self.clock.before(moment.time.timestamp()) or 0
 
     def refusal(self, problem: str, hint: str | None) -> Refused:
         """Return the error for something that the history lacks. It says which moments can be reached."""
-        reach = _("the history has {reach}, from {source}", reach=self.reach, source=self.source)
-        reasons = [_("{name} does not pair with the WAL: {reason}", name=n, reason=r) for n, r in self.unpaired.items()]
-        return Refused(joined("; ", (problem, reach, *reasons[-1:], _("nothing was changed"))), hint=hint)
+        parts = [problem, _("the history has {reach}, from {source}", reach=self.reach, source=self.source)]
+        if self.failure:
+            parts.append(self.failure)
+        elif self.unpaired:
+            parts.append(_does_not_pair(*list(self.unpaired.items())[-1]))
+        return Refused(joined("; ", (*parts, _("nothing was changed"))), hint=hint)
 
 
-@dataclass(frozen=True)
-class _SecuredWal:
-    """A local copy of a member's WAL, and what its database held just before. `created` dates the first segment."""
+def _does_not_pair(name: str, reason: str) -> str:
+    return _("{name} does not pair with the WAL: {reason}", name=name, reason=reason)
 
-    node: str
-    wal: UnbrokenLog
-    db: DbFacts
-    last_writes: Mapping[bytes, bytes]
-    created: float
 
-    @property
-    def end(self) -> int:
-        """The last entry that is known to be committed. etcd does not flush a change of the commit index alone."""
-        return max(self.wal.log.commit, self.db.consistent_index)
+def _reason(error: InputError | Refused) -> str:
+    return error.reason if isinstance(error, FormatError) else error.message
 
 
 @dataclass(frozen=True)
@@ -153,24 +174,11 @@ class HistoryReader:
         """Return the history that reaches furthest back, or just the live one if that has `at`. Raises Refused."""
         refuse_without_rights(self.survey.nodes, write=False)
         if at is not None and at.revision and self._is_uncompacted(at.revision):
-            return self._live({})
-        unpaired: dict[str, str] = {}
+            live = self._live()
+            if live.keys.first <= at.revision:  # else a compaction came in between
+                return live
         with scratch() as directory:
-            secured = self._secure(directory)
-            log = secured.wal.log
-            if log.entries.first == 1 and not log.restored_at:
-                write_database(empty := io.BytesIO(), {b"key": (), b"meta": ()})
-                if found := self._try(lambda: self._replayed(self._load(empty, ""), "", secured), "", {}):
-                    return found
-            stored = snapshots_by_name(self.survey, self.transport)
-            older = [row for row in stored if row.first.mtime < secured.created]
-            unpaired = {base_name(row.names[0]): _("the WAL does not reach back to it") for row in older}
-            for row in (*stored[len(older) :], *older[-1:]):
-                name = base_name(row.names[0])
-                if found := self._try(partial(self._paired, row, secured), name, unpaired):
-                    before = (base_name(each.names[0]) for each in stored[: stored.index(row)])
-                    return replace(found, unpaired={each: unpaired[each] for each in before})
-        return self._live(unpaired)
+            return self._from_oldest_base(self._copy_wal(directory))
 
     def alone(self, file: Obtained) -> OpenHistory:
         """Return the revisions that a snapshot has itself."""
@@ -179,21 +187,21 @@ class HistoryReader:
 
     def rewind(self, file: Obtained, moment: Moment) -> tuple[Obtained, OpenHistory]:
         """Replace a fetched snapshot with the database of a moment in its history. Raises Refused."""
-        unpaired: dict[str, str] = {}
-        with scratch() as directory:
-            secured = None
-            if not 0 < moment.revision <= file.content.revision:
-                secured = self._try(lambda: self._secure(directory), base_name(file.name), unpaired)
+        if 0 < moment.revision <= file.content.revision:
             found = self.alone(file)
-            if secured is not None:
-                longer = self._try(lambda: self._replayed(found.keys, file.name, secured), found.snapshot, unpaired)
-                found = longer or self.alone(file)
-        found = replace(found, unpaired=unpaired)
+        else:
+            found = self._extended(file)
         hint = _("`fleetrecover history` shows which snapshot reaches furthest back")
         revision = found.revision_at(moment, hint)
-        if unpaired and moment.time and moment.time.timestamp() > (found.clock.time_of(found.keys.last) or 0):
-            raise found.refusal(_("{moment} cannot be reached", moment=zoned(moment.time)), hint)
-        if (changed := found.keys.users_changed) is not None and changed <= revision:
+        if moment.time is not None:
+            # Without the WAL, every later time would silently mean the snapshot's last revision.
+            if found.unpaired and moment.time.timestamp() > (found.clock.time_of(found.keys.last) or 0):
+                raise found.refusal(_("{moment} cannot be reached", moment=zoned(moment.time)), hint)
+            if found.clock_warning:
+                self.events.note(found.clock_warning)
+        # The restored database would have the snapshot's users, and so let in someone who had been locked out.
+        changed = found.keys.users_changed
+        if changed is not None and changed <= revision:
             raise Refused(
                 _(
                     "etcd's users or roles were changed at {moment}, and that is not replayed; nothing was changed",
@@ -207,12 +215,45 @@ class HistoryReader:
         content = look_inside(written, file.name, file.path)
         return replace(file, size=content.size, sha256=sha256_of(file.path), content=content), found
 
-    def _try(self, work: Callable[[], _T], name: str, reasons: dict[str, str]) -> _T | None:
+    def _copy_wal(self, directory: Path) -> WalCopy:
+        return WalCopier(self.survey, self.transport, self.events, self.progress, directory).best()
+
+    def _extended(self, file: Obtained) -> OpenHistory:
+        """Return a snapshot with the WAL replayed on it, or else alone and with the reason."""
         try:
-            return work()
-        except (InputError, Refused, RemoteError) as error:
-            reasons[name] = error.reason if isinstance(error, FormatError) else error.message
-            return None
+            with scratch() as directory:
+                copy = self._copy_wal(directory)
+                return self._replayed(self.alone(file).keys, file.name, copy)
+        except (InputError, Refused) as error:
+            unpaired = {base_name(file.name): _reason(error)}
+        return replace(self.alone(file), unpaired=unpaired)
+
+    def _from_oldest_base(self, copy: WalCopy) -> OpenHistory:
+        """Replay the WAL on an empty database, or else on the oldest snapshot that fits. Fall back to the live history."""
+        failure = ""
+        if copy.first == 1 and not copy.wal.log.restored_at:
+            try:
+                return self._replayed(self._empty(), "", copy)
+            except FormatError as error:
+                if not isinstance(error, _OutOfReach):
+                    failure = error.reason
+        stored = snapshots_by_name(self.survey, self.transport)
+        names = [base_name(row.names[0]) for row in stored]
+        unpaired: dict[str, str] = dict.fromkeys(names, _("the WAL does not reach back to it"))
+        # File times only save downloads. They can be wrong, so the newest snapshot that looks too old is tried last.
+        too_old = [row for row in stored if row.first.mtime < copy.created]
+        for row in (*stored[len(too_old) :], *too_old[-1:]):
+            name = base_name(row.names[0])
+            try:
+                found = self._paired(row, copy)
+            except (InputError, Refused) as error:
+                unpaired[name] = _reason(error)
+                if not isinstance(error, _OutOfReach):
+                    failure = _does_not_pair(name, unpaired[name])
+                continue
+            earlier = {each: unpaired[each] for each in names[: names.index(name)]}
+            return replace(found, unpaired=earlier, failure=failure)
+        return replace(self._live(), unpaired=unpaired, failure=failure)
 
     def _counter(self, text: str) -> Callable[[float], None]:
         """Return a function that takes the finished share of some local work, and reports it now and then."""
@@ -227,7 +268,10 @@ class HistoryReader:
         return count
 
     def _load(self, file: IO[bytes], name: str) -> KeyHistory:
-        size, done, read, count = file.seek(0, 2), 0, snapshot.reader(file), self._counter(_("reading the keys"))
+        size = file.seek(0, io.SEEK_END)
+        read = snapshot.reader(file)
+        count = self._counter(_("reading the keys"))
+        done = 0
 
         def counted(ranges: Ranges) -> list[bytes]:
             nonlocal done
@@ -237,116 +281,83 @@ class HistoryReader:
 
         return KeyHistory(self.index, self.rows, counted, name)
 
-    def _paired(self, row: SnapshotRow, secured: _SecuredWal) -> OpenHistory:
+    def _empty(self) -> KeyHistory:
+        file = io.BytesIO()
+        write_database(file, {b"key": (), b"meta": ()})
+        return self._load(file, "")
+
+    def _paired(self, row: SnapshotRow, copy: WalCopy) -> OpenHistory:
         fleet = self.survey.fleet
         self.events.note(_("reading snapshot {name}", name=base_name(row.names[0])))
         bucket = BucketStore(fleet.s3, self.progress, self.transport) if fleet.s3 else None
         with scratch() as directory:
             fetched = obtain(row, hosts_by_name(fleet.hosts), self.transport, directory, self.progress, bucket)
-            check_reach(secured.wal, fetched.content.index, secured.end)
+            try:
+                check_reach(copy.wal, fetched.content.index, copy.end)  # before the long work of loading it
+            except FormatError as error:
+                raise _OutOfReach(error.reason) from error
             history = self.alone(fetched).keys
-        return self._replayed(history, fetched.name, secured)
-
-    def _database(self, node: NodeFacts) -> tuple[DbFacts, dict[bytes, bytes]]:
-        """Read a member's database in place: its facts, and digests of its last writes. Raises FormatError."""
-        reader = NodeReader(node.host, self.transport)
-        for __ in range(_ATTEMPTS):
-            file = next((each for each in wal_files(node, self.transport) if each.path.endswith("/snap/db")), None)
-            if file is None:
-                raise FormatError(_("database is missing"), source=node.name)
-            with suppress(FormatError):  # etcd may have reused a page meanwhile
-                return read_remote_db(reader, file), read_last_writes(reader, file.path)
-        raise FormatError(_("its database cannot be read"), source=node.name)
+        return self._replayed(history, fetched.name, copy)
 
     def _is_uncompacted(self, revision: int) -> bool:
-        node = next((each for each in self.survey.healthy if each.has_member), None)
-        db = self._try(lambda: self._database(node)[0], "", {}) if node is not None else None
-        return db is not None and revision > max(db.compact_revision, db.scheduled_compact_revision)
-
-    def _live(self, unpaired: Mapping[str, str]) -> OpenHistory:
-        node, copy = source_of(self.survey), self.directory / "live"
-        self.events.note(_("reading the revisions that {node} has not compacted", node=node.name))
-        take(self.survey.fleet, self.transport, node, f"history-{self.directory.name}", copy, self.progress)
-        with copy.open("rb") as file:
-            history = self._load(file, node.name)
-        copy.unlink()
-        return OpenHistory(history, member=node.name, unpaired=unpaired)
-
-    def _secure(self, directory: Path) -> _SecuredWal:
-        """Copy the WAL that reaches furthest back, or the most advanced one if the cluster is down. Raises Refused."""
-        reasons: dict[str, str] = {}
-        ranks: dict[str, int] = {}
-        for node in (each for each in self.survey.healthy or self.survey.nodes if each.has_member):
-            if (rank := self._try(partial(self._rank, node), node.name, reasons)) is not None:
-                ranks[node.name] = rank
-        best: _SecuredWal | None = None
-        for name in sorted(ranks, key=ranks.__getitem__):
-            # A member that joined from a leader's snapshot has fewer entries than its first segment's name says.
-            if best is not None and (not self.survey.healthy or best.wal.log.entries.first <= max(ranks[name], 1)):
-                break
-            found = self._try(partial(self._copy, self.survey.node(name), directory), name, reasons)
-            best = min(filter(None, (best, found)), key=lambda each: each.wal.log.entries.first, default=None)
-        if best is None:
-            told = joined("; ", (formatted("{}: {}", *each) for each in reasons.items())) or _("no member has data")
-            raise Refused(
-                _("no member's WAL can be read: {reasons}; nothing was changed", reasons=told),
-                hint=_("`{diagnose}` shows why", diagnose=Rerun(("diagnose",))),
-            )
-        return best
-
-    def _rank(self, node: NodeFacts) -> int:
         if not self.survey.healthy:
-            return -self._database(node)[0].consistent_index
-        return wal.first_index(posixpath.basename(each.path) for each in wal_files(node, self.transport))
+            return False
+        return RunningMember(self.survey, self.transport, self.survey.healthy[0]).has_revision(revision)
 
-    def _copy(self, node: NodeFacts, directory: Path) -> _SecuredWal:
-        db, last_writes = self._database(node)  # first, so that the WAL has everything that the database has applied
-        segments = [each for each in wal_files(node, self.transport) if wal.parse_name(posixpath.basename(each.path))]
-        segments = sorted(segments, key=lambda each: each.path)[-bounds.LOG_SEGMENTS :]
-        self.events.note(_("copying the WAL of {node}", node=node.name))
-        reader = NodeReader(node.host, self.transport)
-        created = reader.read(commands.file_times(segments[0].path))[0] if segments else 0
-        (folder := directory / str(self.survey.nodes.index(node))).mkdir()
-        sizes: dict[str, int] = {}
-        for file in segments:  # oldest first, in the order in which etcd purges them
-            copy, most = folder / posixpath.basename(file.path), min(file.size + 16 * bounds.MIB, bounds.SEGMENT)
-            try:
-                if file is segments[-1]:  # without the zeros that it is preallocated with
-                    copy.write_bytes(reader.read(probes.wal_file(file.path)))
-                else:
-                    fetch(node.host, self.transport, file.path, most, "", copy, self.progress)
-                sizes[copy.name] = copy.stat().st_size
-            except FormatError:
-                sizes.clear()  # it has been purged, so the WAL now begins after it
+    def _take_snapshot(self, node: NodeFacts, directory: Path) -> Path:
+        provide_binaries(self.survey, self.transport, self.events, [node])
+        take(self.survey.fleet, self.transport, node, f"history-{directory.name}", directory / "db", self.progress)
+        return directory / "db"
 
-        def read(name: str) -> bytes:
-            return (folder / name).read_bytes()
+    def _live(self) -> OpenHistory:
+        node = source_of(self.survey)
+        self.events.note(_("reading the revisions that {node} has not compacted", node=node.name))
+        with scratch() as directory, self._take_snapshot(node, directory).open("rb") as file:
+            return OpenHistory(self._load(file, node.name), member=node.name)
 
-        files = LogFiles(sizes, {}, read, lambda name, offset, size: read(name)[offset : offset + size])
-        return _SecuredWal(node.name, unbroken_log(files), db, last_writes, created)
+    def _replayed(self, history: KeyHistory, name: str, copy: WalCopy) -> OpenHistory:
+        """Replay the WAL, and compare the result with the member's keys. Raises FormatError if they differ."""
+        reached = self._replay(history, copy)
+        differs = _(
+            "the replay does not arrive at the data of {node}. A restore, a revision bump or a write that "
+            "etcd denied lies between them",
+            node=copy.node.name,
+        )
+        if not history.base.revision <= copy.keys.revision <= reached:
+            raise _OutOfReach(differs)
+        if reached != copy.keys.revision or not copy.keys.match(history) or not self._values_match(history, copy):
+            raise FormatError(differs)
+        return OpenHistory(history, base_name(name), copy.node.name, replayed=True)
 
-    def _replayed(self, history: KeyHistory, name: str, secured: _SecuredWal) -> OpenHistory:
-        """Replay the WAL, and compare the result with the member's database. Raises FormatError if they differ."""
-        db, start = secured.db, history.base.consistent_index
-        end, reached = secured.end, {start: history.last}
-
+    def _replay(self, history: KeyHistory, copy: WalCopy) -> int:
+        """Replay the WAL. Return the revision at the point where the member's keys were read."""
+        start = history.base.consistent_index
         count = self._counter(_("replaying the WAL"))
+        reached = history.last
 
         def applied(index: int) -> None:
-            count((index - start) / (end - start))
-            if index == db.consistent_index:
-                reached[index] = history.last
+            nonlocal reached
+            count((index - start) / (copy.end - start))
+            if index <= copy.keys.commit:
+                reached = history.last
 
-        replay(history, secured.wal, end, applied)
-        if reached.get(db.consistent_index) != db.revision or history.first_difference(secured.last_writes):
-            raise FormatError(
-                _(
-                    "the replay does not arrive at the data of {node}. A restore, a revision bump or a write that "
-                    "etcd denied lies between them",
-                    node=secured.node,
-                )
-            )
-        return OpenHistory(history, base_name(name), secured.node, replayed=True)
+        # A running member's later writes could not be checked. A stopped one's are needed: only its WAL has them.
+        until = copy.keys.revision if copy.node.healthy else None
+        replay(history, copy.wal, copy.end, applied, until=until, version=version_numbers(copy.keys.version, 2))
+        return reached
+
+    def _values_match(self, history: KeyHistory, copy: WalCopy) -> bool:
+        """Compare the values too, if they are on this machine or if etcd may have denied a write.
+
+        A denied creation and then a permitted one leave the right revision with the wrong value.
+        """
+        had_auth = history.base.auth_enabled or history.users_changed is not None
+        if copy.keys.database is None and not had_auth:
+            return True
+        with scratch() as directory:
+            database = copy.keys.database or self._take_snapshot(copy.node, directory)
+            with database.open("rb") as file:
+                return history.has_rows_of(snapshot.reader(file))
 
 
 @contextmanager

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import posixpath
 import sqlite3
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import closing
 from dataclasses import dataclass, replace
 from itertools import islice
@@ -19,15 +19,13 @@ from fleetrecover.cluster.lineage import is_original
 from fleetrecover.cluster.losses import Effect, Losses, summarize
 from fleetrecover.cluster.replica import Replica, have_diverged
 from fleetrecover.commands import snapshots as commands
-from fleetrecover.commands.etcdctl import KEY_PAGE
 from fleetrecover.errors import FleetRecoverError, FormatError
 from fleetrecover.etcd import bbolt, snapshot
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _, counted
 from fleetrecover.model import Transport
-from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.transfer import fetch
-from fleetrecover.survey.collect import running_container
+from fleetrecover.survey.live import RunningMember
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survivor.choice import Choice
 from fleetrecover.util.signals import scratch
@@ -165,7 +163,8 @@ class _Loader:
     def load_member(self, table: str, data: _MemberData) -> tuple[str, ...]:
         """Return a note if the member's WAL has requests that its database has not applied."""
         if data.path is None:
-            self._insert(table, self._live_keys(data.node), data.label)
+            __, keys = RunningMember(self.survey, self.transport, data.node).key_revisions()
+            self._insert(table, keys, data.label)
             applied = data.node.status.commit if data.node.status else 0
         else:
             self._download(data.node, data.path)
@@ -196,20 +195,6 @@ class _Loader:
             raise FormatError(
                 _("it has more than {compared_keys:,} keys", compared_keys=bounds.COMPARED_KEYS), source=label
             )
-
-    def _live_keys(self, node: NodeFacts) -> Iterator[tuple[bytes, int]]:
-        container = running_container(self.survey.fleet, node)
-        assert container is not None  # it has reported its status
-        ctl, reader = runtime_of(self.survey.fleet, node.host).ctl(container), NodeReader(node.host, self.transport)
-        last, revision = b"", 0
-        while True:
-            current, keys = reader.read(ctl.keys_from(last, revision))
-            yield from keys
-            if len(keys) < KEY_PAGE:
-                return
-            if keys[-1][0] <= last:
-                raise FormatError(_("its binary keys cannot be listed in pages"), source=node.name)
-            last, revision = keys[-1][0], revision or current
 
     def _download(self, node: NodeFacts, path: str) -> None:
         reader = NodeReader(node.host, self.transport)

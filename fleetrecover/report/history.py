@@ -33,10 +33,22 @@ def print_history(out: Console, cluster: str, history: OpenHistory, found: Seque
     print_labelled(out, _("To"), [history.dated(history.keys.last)])
     for name, reason in list(history.unpaired.items())[-1:]:
         earlier = _("only snapshot {name} by itself, with `undelete --from`", name=name)
-        print_labelled(out, _("Earlier"), [earlier, *([reason] if whole else [])])
+        print_labelled(out, _("Earlier"), [earlier, reason])
+    for warning in filter(None, (history.failure, history.clock_warning)):
+        print_labelled(out, _("Check"), [warning])
     out.print()
     if not found:
-        prose(out, _("No deletions, apart from leases, events and objects that a controller replaces."))
+        if history.replayed:
+            prose(out, _("No deletions, apart from leases, events and objects that a controller replaces."))
+        else:
+            prose(
+                out,
+                _(
+                    "Deletions before revision {first} are unknown, because no snapshot pairs with the WAL. "
+                    "There is none after it.",
+                    first=history.keys.first,
+                ),
+            )
         return
     zone = datetime.now().astimezone().tzname()
     prose(

@@ -52,6 +52,7 @@ from fleetrecover.runtime import Listed, across_hosts, runtime_of, starters, wan
 from fleetrecover.survey.binaries import read_binaries
 from fleetrecover.survey.causes import likely_probes, with_causes
 from fleetrecover.survey.etcd_users import with_etcd_users
+from fleetrecover.survey.live_file import read_member_db
 from fleetrecover.survey.reader import NodeReader, ReadCache, database_head, read_remote_db, stamped
 from fleetrecover.survey.wal import first_files, read_remote_log, received
 from fleetrecover.util.clock import now
@@ -597,7 +598,9 @@ def _read_files(
     database = next((file for file in files if file.path == posixpath.join(root, "snap", "db")), None)
     if database is None:
         return _with_names(reader, replace(node, db_problem=Problem("missing", _("no database there"))))
-    db, bad = reader.tried(_("its database"), lambda: read_remote_db(reader, database), named=False)
+    is_backup = any(root.startswith(f"{keep.path}/") for keep in node.keeps)
+    status = None if is_backup else node.status
+    db, bad = reader.tried(_("its database"), lambda: read_member_db(reader, database, status), named=False)
     return _with_names(reader, replace(node, db=db, db_problem=Problem("corrupt", bad.message) if bad else None))
 
 

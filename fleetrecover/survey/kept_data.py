@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import posixpath
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -11,10 +12,13 @@ from fleetrecover.cluster.lineage import last_written_term
 from fleetrecover.commands import evidence, probes
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.errors import InputError, RemoteError
+from fleetrecover.etcd.history import encode_row, revision_key
 from fleetrecover.facts import RESEED, KeptData, NodeFacts, RunDir, Survey
 from fleetrecover.language import joined
 from fleetrecover.model import Host, Transport
 from fleetrecover.remote import fan_out
+from fleetrecover.survey.live import RunningMember
+from fleetrecover.survey.live_file import unless_written
 from fleetrecover.survey.reader import NodeReader, never_written, read_last_writes, read_remote_db
 from fleetrecover.survey.wal import read_remote_log
 
@@ -53,18 +57,48 @@ def look_at_kept(survey: Survey, transport: Transport, run: str) -> Survey:
 def _served(survey: Survey, transport: Transport, known: Sequence[Writes]) -> Writes:
     """Return the live cluster's writes in the revision range of each backup, except those that were compacted.
 
-    etcd may overwrite a page before it is read, in which case the next member is tried. Raises RemoteError after three
-    failures.
+    Raises RemoteError after three failures, each on the next member.
     """
-    spans = [(min(writes), max(writes)) for writes in known]
     for left, node in zip((2, 1, 0), cycle(survey.healthy), strict=False):
-        path = posixpath.join(node.data.real if node.data else DEFAULT_DATA, "member", "snap", "db")
+        member = RunningMember(survey, transport, node)
         try:
-            return read_last_writes(NodeReader(node.host, transport), path, spans)
+            writes = _writes_at_rest(member, known)
+            return _queried_writes(member, known) if writes is None else writes
         except RemoteError:
             if not left:
                 raise
     return {}
+
+
+def _writes_at_rest(member: RunningMember, known: Sequence[Writes]) -> Writes | None:
+    """Read the writes from the member's file, which also has deletions and old versions. None if etcd wrote to it."""
+    data = member.node.data
+    path = posixpath.join(data.real if data else DEFAULT_DATA, "member", "snap", "db")
+    spans = [(min(writes), max(writes)) for writes in known]
+    return unless_written(member.reader, path, lambda: read_last_writes(member.reader, path, spans))
+
+
+def _queried_writes(member: RunningMember, known: Sequence[Writes]) -> Writes:
+    """Query the keys that were last written at the backups' revisions: as of then, or after a compaction as of now."""
+    served: dict[bytes, bytes] = {}
+    for writes in {max(each): each for each in known}.values():
+        positions: dict[int, list[bytes]] = {}
+        for position in writes:
+            positions.setdefault(int.from_bytes(position[:8], "big"), []).append(position)
+        if min(writes) != revision_key(min(positions)):
+            del positions[min(positions)]  # only a part of that transaction was read
+        last = max(positions, default=0)
+        at, keys = member.key_revisions(last if member.has_revision(last) else 0)
+        wanted = [key for key, revision in keys if revision in positions]
+        for key, found in member.stored(wanted, revision=at):
+            row = encode_row(key, found.created, found.revision, found.version, found.value, found.lease)
+            # The API does not tell a key's position within its transaction, so any of them may match.
+            digests = {each: hashlib.sha256(each + row).digest() for each in positions[found.revision]}
+            equal = {each: digest for each, digest in digests.items() if writes[each] == digest}
+            served.update(equal or digests)
+            if not equal:
+                break  # a later key of that transaction must not hide the difference
+    return served
 
 
 def _first_difference(writes: Writes, served: Writes) -> int | None:

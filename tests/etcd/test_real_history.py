@@ -16,9 +16,10 @@ from fleetrecover.etcd.history import KeyHistory
 from fleetrecover.etcd.replay import replay
 from fleetrecover.etcd.rewind import write_snapshot
 from fleetrecover.etcd.salvage import LogFiles, unbroken_log
+from fleetrecover.util.text import version_numbers
 from tests.etcd import binaries
 from tests.etcd.cluster import Cluster
-from tests.etcd.workload import EVERYTHING, PREFIX, Workload, state_in
+from tests.etcd.workload import EVERYTHING, PREFIX, Workload, state_in, text
 
 pytestmark = pytest.mark.lab
 VERSIONS = [
@@ -52,10 +53,11 @@ def replayed(cluster, path):
     sizes = {each.name: each.stat().st_size for each in directory.glob("*.wal")}
     wal = unbroken_log(LogFiles(sizes, {}, lambda name: (directory / name).read_bytes(), None))
     history = KeyHistory(sqlite3.connect(":memory:"), io.BytesIO(), snapshot.reader(io.BytesIO(path.read_bytes())), "")
-    replay(history, wal, wal.log.commit, lambda index: None)
+    replay(history, wal, wal.log.commit, lambda index: None, version=version_numbers(cluster.version))
     read = snapshot.reader(io.BytesIO((node.data / "member" / "snap" / "db").read_bytes()))
-    differs = history.first_difference(bbolt.drive(bbolt.writes_plan("db"), read))
-    return history, differs is None and history.last == bbolt.read_facts(read).revision
+    keys = sorted(each for each in dict(bbolt.key_revisions(read)).items() if each[1])
+    same = history.has_keys(keys, history.last) and history.has_rows_of(read)
+    return history, same and history.last == bbolt.read_facts(read).revision
 
 
 def state_at(history, revision):
@@ -115,14 +117,19 @@ def test_the_history_equals_what_a_client_saw_at_each_revision(version, tmp_path
         assert leases >= {each[4] for each in keys.values()} - {0}
 
 
-def test_writes_under_nospace_are_rejected_as_etcd_rejects_them(tmp_path):
-    with Cluster("3.5.16", tmp_path) as cluster:
+@pytest.mark.parametrize("version", VERSIONS)
+def test_writes_under_nospace_are_rejected_as_etcd_rejects_them(version, tmp_path):
+    nested = {"request_txn": {"success": [{"request_put": {"key": text(PREFIX + b"nested")}}]}}
+    with Cluster(version, tmp_path) as cluster:
         cluster.start_all()
         post = poster(cluster.nodes[0])
         work, path = Workload(post, urllib.error.HTTPError, seed=2), saved(cluster)
         work.run(60)
         for action in ("ACTIVATE", "DEACTIVATE"):
             post("/maintenance/alarm", {"action": action, "memberID": 1, "alarm": "NOSPACE"})
+            with suppress(urllib.error.HTTPError):  # it depends on the version
+                post("/kv/txn", {"success": [nested]})
+            work.record()
             work.run(60)
         history, agrees = replayed(cluster, path)
     assert agrees and all(state_at(history, at) == work.seen[at] for at in range(history.first, history.last + 1))

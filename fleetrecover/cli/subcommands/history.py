@@ -48,6 +48,9 @@ def history(
             first = opened.since(start) if start is not None else 0
             found = deletions(opened.keys, opened.clock, namespace or "", os.fsencode(prefix or ""))
             found = [each for each in found if each.ended >= first]
+            if opened.failure and not found and first < opened.keys.first:
+                hint = _("`fleetrecover snapshot list` shows the snapshots; --from takes the objects from one of them")
+                raise opened.refusal(_("the earlier history cannot be read, and may have deletions"), hint)
     if settings.json:
         print_json(history_document(fleet.cluster, opened, found))
     else:

@@ -1,0 +1,91 @@
+"""Read a running member's keys through its API, at a fixed revision.
+
+Its database file is no substitute: etcd commits every 100 ms and reuses freed pages, so two reads of the file can belong to
+different transactions.
+"""
+
+from __future__ import annotations
+
+import io
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
+
+from fleetrecover.commands import history as commands
+from fleetrecover.commands.base import Probe
+from fleetrecover.commands.etcdctl import KEY_PAGE, Etcdctl
+from fleetrecover.errors import FormatError
+from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.language import _
+from fleetrecover.model import Transport
+from fleetrecover.remote import READ_POLICY
+from fleetrecover.runtime import runtime_of
+from fleetrecover.survey.collect import running_container
+from fleetrecover.survey.reader import NodeReader
+
+
+@dataclass(frozen=True)
+class RunningMember:
+    """A member that has reported its status. Every read raises FormatError or RemoteError."""
+
+    survey: Survey
+    transport: Transport
+    node: NodeFacts
+
+    @property
+    def ctl(self) -> Etcdctl:
+        """Its etcdctl."""
+        container = running_container(self.survey.fleet, self.node)
+        assert container is not None  # it has reported its status
+        return runtime_of(self.survey.fleet, self.node.host).ctl(container)
+
+    @property
+    def reader(self) -> NodeReader:
+        """A reader of its host."""
+        return NodeReader(self.node.host, self.transport)
+
+    def has_revision(self, revision: int) -> bool:
+        """Return whether the member can still be read at a revision."""
+        question = self.ctl.question("has-revision", ["get", "health", "--keys-only", f"--rev={revision}"])
+        return self.reader.read(Probe(replace(question, ok_codes=(0, 1)), lambda result: result.exit_code == 0))
+
+    def key_revisions(self, revision: int = 0) -> tuple[int, Iterator[tuple[bytes, int]]]:
+        """Return a revision, by default the current one, and every key at it with its mod_revision. A key can come twice."""
+        current, page = self.reader.read(self.ctl.keys_from(b"", revision))
+        revision = revision or current
+        return revision, self._pages_from(page, revision)
+
+    def _pages_from(self, page: list[tuple[bytes, int]], revision: int) -> Iterator[tuple[bytes, int]]:
+        start = b""
+        while len(page) >= KEY_PAGE:
+            yield from page
+            last = page[-1][0]
+            if last <= start:
+                raise FormatError(_("its binary keys cannot be listed in pages"), source=self.node.name)
+            start = last
+            __, page = self.reader.read(self.ctl.keys_from(start, revision))
+        yield from page
+
+    def stored(
+        self, keys: Iterable[bytes], *, values: bool = True, revision: int = 0
+    ) -> Iterator[tuple[bytes, commands.StoredKey]]:
+        """Yield those of the keys that exist, by linearizable reads."""
+        for batch in commands.batches((key, 0) for key in keys):
+            yield from self._read(commands.reads(batch, values=values, revision=revision)).items()
+
+    def existing(self, keys: Iterable[bytes]) -> set[bytes]:
+        """Return the keys that exist."""
+        return {key for key, __ in self.stored(keys, values=False)}
+
+    def values(self, keys: Iterable[bytes]) -> Mapping[bytes, bytes]:
+        """Return the values of the keys that exist."""
+        return {key: found.value for key, found in self.stored(keys)}
+
+    def keys_under(self, prefix: bytes) -> Iterable[bytes]:
+        """Return the keys with a prefix."""
+        return self._read(commands.reads([prefix], prefix=True))
+
+    def _read(self, text: bytes) -> dict[bytes, commands.StoredKey]:
+        probe = Probe(commands.transaction(self.ctl, "read-keys"), commands.parse_transaction)
+        command = replace(probe.command, in_place=False)
+        result = READ_POLICY.run(lambda: self.transport.upload(self.node.host, command, io.BytesIO(text)))
+        return self.reader.parse(probe, result).keys

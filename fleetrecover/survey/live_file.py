@@ -1,0 +1,58 @@
+"""Read a database file that etcd may be writing to, for the few facts that its API does not give."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import replace
+from typing import TypeVar
+
+from fleetrecover.commands import probes
+from fleetrecover.commands.history import root_pages
+from fleetrecover.errors import CommandFailed, FormatError
+from fleetrecover.etcd import bbolt
+from fleetrecover.facts import EtcdStatus
+from fleetrecover.survey.reader import METAS, NodeReader, read_remote_db
+
+_ATTEMPTS = 3
+_T = TypeVar("_T")
+
+
+def unless_written(reader: NodeReader, path: str, read: Callable[[], _T]) -> _T | None:
+    """Return the result of several reads of a database. If etcd committed meanwhile, return None, also for an error."""
+    metas = probes.ranges(path, [METAS])
+    before = reader.read(metas)
+    try:
+        found = read()
+    except FormatError:
+        if reader.read(metas) == before:
+            raise
+        return None
+    return found if reader.read(metas) == before else None
+
+
+def read_member_db(reader: NodeReader, file: probes.WalFile, status: EtcdStatus | None) -> bbolt.DbFacts:
+    """Read the facts of a member's database. If etcd is writing to it, the revision is that of `status`. Raises FormatError."""
+    if status is None or not status.healthy:
+        return read_remote_db(reader, file)
+    try:
+        db = read_remote_db(reader, file)
+    except FormatError:  # etcd may have reused a page between two reads
+        for __ in range(_ATTEMPTS):
+            with suppress(FormatError, CommandFailed):
+                return replace(_without_keys(reader, file.path), revision=status.revision, stable=False)
+        raise
+    return db if db.stable else replace(db, revision=status.revision)
+
+
+def _without_keys(reader: NodeReader, path: str) -> bbolt.DbFacts:
+    """Read the small buckets. Each commit moves the root page, so the host reads it along with the meta pages."""
+    parts = reader.read(root_pages(path))
+
+    def read_range(offset: int, size: int) -> bytes:
+        for start, data in parts.items():
+            if start <= offset and offset + size <= start + len(data):
+                return data[offset - start : offset - start + size]
+        return reader.read(probes.ranges(path, [(offset, size)]))[0]
+
+    return bbolt.drive(bbolt.facts_plan(path, last_key=False), lambda wanted: [read_range(*each) for each in wanted])

@@ -1,0 +1,69 @@
+"""A member is read correctly although etcd commits, and reuses pages, between any two of our requests."""
+
+from contextlib import closing
+from dataclasses import replace
+
+import pytest
+
+from fleetrecover.facts import RunDir
+from fleetrecover.inventory.loader import load_fleet
+from fleetrecover.remote import open_transport
+from fleetrecover.survey.collect import take_survey
+from fleetrecover.survey.kept_data import look_at_kept
+
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
+
+
+class Overtaken:
+    """A transport that makes etcd commit several times before each read of its file."""
+
+    def __init__(self, transport, lab):
+        self.transport, self.lab, self.sent = transport, lab, set()
+
+    def __getattr__(self, name):
+        return getattr(self.transport, name)
+
+    def batch(self, host, commands):
+        names = {each.name for each in commands}
+        self.sent |= names
+        for number in range(3 * ("ranges" in names)):
+            self.lab.client().put(f"/busy/{self.lab.client().revision()}", "x" * 3000 * number)
+            self.lab.client().compact()
+        return self.transport.batch(host, commands)
+
+
+def test_the_survey_and_the_comparison_with_a_backup(fleet):
+    lab, __ = fleet(1, "3.5.16")
+    lab.client().fill("/bulk/", 1500, 3000)
+    lab.client().put("/mark", "the-same-value")
+    lab.client().compact()
+    for run in ("same", "other"):
+        lab.shell("etcd1", f"mkdir -p /root/{run}; cp -a /var/lib/etcd /root/{run}/original")
+    lab.shell("etcd1", "sed -i s/the-same-value/another--value/g /root/other/original/member/snap/db")
+    inventory = load_fleet(lab.inventory)
+    with closing(open_transport(inventory, inventory.hosts)) as plain:
+        transport = Overtaken(plain, lab)
+        survey = take_survey(inventory, transport)
+        [node] = survey.nodes
+        assert "root-pages" in transport.sent and node.db_problem is None
+        assert (node.db.revision, len(node.db.members)) == (node.status.revision, 1)
+        for run in ("same", "other"):
+            keeping = replace(node, keeps=(RunDir(run, f"/root/{run}", None, original=True),))
+            [data] = look_at_kept(replace(survey, nodes=(keeping,)), transport, run).nodes[0].keep(run).kept
+            assert (data.differs is None) == (run == "same")
+    lab.shell("etcd1", "rm -r /root/same /root/other")
+
+
+def test_a_history_with_a_denied_value_is_an_error(fleet, monkeypatch):
+    """The denied creation and the permitted one have the same revision."""
+    lab, tool = fleet(1, "3.5.16")
+    for line in ("user add root:r", "role add root", "user grant-role root root", "user add app:a", "auth enable"):
+        assert lab.etcdctl("etcd1", *line.split()).returncode == 0
+    monkeypatch.setenv("ETCDCTL_USER", "root:r")
+    assert "No deletions" in tool.run("history").out
+    for user in ("app:a", "root:r"):
+        text = f'create("/k") = "0"\\n\\nput /k {user}\\n\\n\\n'
+        lab.shell("etcd1", f"printf '{text}' | docker exec -i etcd etcdctl --user={user} txn || true")
+    assert "root:r" in lab.etcdctl("etcd1", "--user=root:r", "get", "/k").stdout
+    ran = tool.run("history")
+    assert ran.code == 20 and "etcd denied" in " ".join(ran.err.split()) and "No deletions" not in ran.out
