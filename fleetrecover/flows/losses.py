@@ -96,11 +96,8 @@ def losses_of_choice(
 
     For a survivor whose damage was accepted, list the keys that the damage costs instead.
     """
-    check = survey.node(choice.survivor).check if choice is not None else None
-    if choice is not None and check is not None and check.lost_keys:
-        keys = ((key.encode(), Effect(effect)) for key, effect in check.lost_keys)
-        found = summarize(_("{survivor} before the damage", survivor=choice.survivor), choice.survivor, keys)
-        return replace(found, notes=(_("The list is estimated from the requests in the WAL, and may be incomplete."),))
+    if choice is not None and (damaged := _losses_of_damage(survey.node(choice.survivor))):
+        return damaged
     if survivor is None:
         return None
     chosen = survey.node(survivor)
@@ -112,6 +109,17 @@ def losses_of_choice(
 
     source, target = _latest([node for node in survey.nodes if is_given_up(node)]), _latest([chosen])
     return None if source is None or target is None else _compare(survey, transport, source, target)
+
+
+def _losses_of_damage(node: NodeFacts) -> Losses | None:
+    """List the keys that a survivor's accepted damage is known to cost. None if no damage was accepted."""
+    if node.check is None or node.pair is None or not node.pair.lossy:
+        return None
+    keys = ((key.encode(), Effect(effect)) for key, effect in node.check.lost_keys)
+    found = summarize(_("{survivor} before the damage", survivor=node.name), node.name, keys)
+    # There is no upper bound: a destroyed page may hold keys older than the WAL, and one lost request may delete any number.
+    # test_the_loss_of_a_truncated_database_is_called_unknown
+    return replace(found, problem=_("the damage may affect more keys than the WAL names"))
 
 
 def _revision(node: NodeFacts) -> int:
