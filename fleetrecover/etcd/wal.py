@@ -24,12 +24,12 @@ from collections import Counter, deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from copy import deepcopy
 from dataclasses import dataclass, field
-from itertools import islice, pairwise
+from itertools import pairwise
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import protobuf
 from fleetrecover.etcd import snap as snap_format
-from fleetrecover.etcd.clock import LEASES
+from fleetrecover.etcd.clock import LEASES, last_certain_time
 from fleetrecover.etcd.crc import crc32c, rolling
 from fleetrecover.etcd.entries import (
     ASKED_V2,
@@ -47,7 +47,7 @@ from fleetrecover.etcd.entries import (
     parse_entry,
     publication,
     read_kind,
-    renewal,
+    renewal_in,
 )
 from fleetrecover.etcd.frames import (
     CRC,
@@ -127,7 +127,7 @@ MAX_INDEX = (1 << 63) - 1
 
 _LONG = 4 << 20  # bytes of records from which a log gets a bookmark
 _LEASE_ENTRIES = 4096  # kept while reading; more than a leader accepts without committing them
-_RENEWALS = 4  # the earliest of so many counts, in case one client's clock is ahead
+
 
 _NAME = re.compile(r"([0-9a-f]{16})-([0-9a-f]{16})\.wal")
 
@@ -366,8 +366,8 @@ class _Stretch:
 
     def renewed(self, commit: int) -> float | None:
         """Return the time of the last committed Lease renewals. A leader that is cut off logs more, but commits none."""
-        times = (renewal(payload) for index, payload in reversed(self.leases) if index <= commit)
-        return min(islice(filter(None, times), _RENEWALS), default=None)
+        found = (renewal_in(payload) for index, payload in reversed(self.leases) if index <= commit)
+        return last_certain_time(filter(None, found))
 
     def term_at(self, index: int) -> int:
         return self.runs[bisect_right(self.runs, index, key=lambda run: run[1]) - 1][0]
