@@ -387,11 +387,11 @@ def _argv(words: Sequence[str], timeout: float, *, json: bool, login: bool = Fal
 def _says_healthy(result: Result) -> bool:
     """Tell from `endpoint health`: exit 0 and the word, on stdout (3.3, 3.4) or stderr (3.5).
 
-    >>> 'https://10.0.0.1:2379 is healthy: successfully committed proposal: took = 2.1ms'
+    'https://10.0.0.1:2379 is healthy: successfully committed proposal: took = 2.1ms'
 
     3.5 calls a member with an alarm unhealthy, after its linearizable read has succeeded: it has quorum.
 
-    >>> 'http://127.0.0.1:56491 is unhealthy: failed to commit proposal: Active Alarm(s): NOSPACE'
+    'http://127.0.0.1:56491 is unhealthy: failed to commit proposal: Active Alarm(s): NOSPACE'
     """
     said = result.text + result.error_text
     return (result.exit_code == 0 and " is healthy" in said) or ALARMED in said
