@@ -197,9 +197,10 @@ def add_notes(ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts], b
     if gone and not job.note:
         ctx.notes.append(_("{gone} will no longer be a member", gone=", ".join(gone)))
     were = {member.name for member in job.inputs.chosen.members}
-    if were - {""} and were != members:
+    # A member that joined after the cluster was founded may have no name in the database, so the names prove nothing.
+    if were and "" not in were and were != members:
         ctx.notes.append(
-            _("when the snapshot was taken, the members were {previous}", previous=", ".join(sorted(were - {""})))
+            _("when the snapshot was taken, the members were {previous}", previous=", ".join(sorted(were)))
         )
     if is_from_other_cluster(ctx.survey, job.inputs):
         ctx.notes.append(_("the snapshot is from ANOTHER CLUSTER, and replaces this cluster's data"))

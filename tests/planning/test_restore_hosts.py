@@ -292,6 +292,7 @@ def test_what_the_operator_should_know_is_said() -> None:
         return [note for note in plan.notes if "revision is raised by 1,000,000,000" not in note]
 
     assert notes() == notes(chosen=replace(CHOSEN, members=same)) == []
+    assert notes(chosen=replace(CHOSEN, members=(*same[:2], replace(same[2], name="")))) == []
     assert notes(dead=("n3",)) == ["n3 will no longer be a member"]
     assert notes(chosen=replace(CHOSEN, members=same[:2])) == [
         "when the snapshot was taken, the members were etcd-n1, etcd-n2"
