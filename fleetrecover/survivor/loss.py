@@ -53,7 +53,7 @@ class LossWindow:
         """The window as one sentence."""
         start, end = self.bounds
         if start is None:
-            return _("The loss window is unknown.")
+            return _("The loss window is unknown (it needs Kubernetes Leases and intact data).")
         if end is None:
             return _("Writes after {start} may be lost.", start=iso(start))
         first, last = iso(start).removesuffix(" UTC"), iso(end)
@@ -125,7 +125,7 @@ def may_miss(choice: Choice, survey: Survey, known: Sequence[ClusterMember]) -> 
     if len(choice.missing) >= needed:
         who = _("{needed} of {missing}", needed=needed, missing=joined(", ", choice.missing))
         who = joined(_(" and "), choice.missing) if len(choice.missing) == needed == 2 else who
-        sentences.append(_("only writes that {user} committed without the readable members are at risk", user=who))
+        sentences.append(_("Only writes that {user} committed without the readable members are at risk", user=who))
     if (stopped := _last_stop(survey, choice.missing, known)) is not None:
         moment, evidence, label = stopped
         sentences.append(

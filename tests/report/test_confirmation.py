@@ -41,7 +41,10 @@ def test_a_proven_choice_names_the_condition_of_its_proof():
 def test_an_unproven_choice_without_leases_states_no_window():
     loss = summary(*fleet(5), proof=ProofKind.BEST, missing=("n2", "n3"))["Data loss"]
     assert loss.startswith("possible (best available, not proven complete)")
-    assert "The loss window is unknown. Any writes committed without n1 are lost." in loss
+    assert (
+        "The loss window is unknown (it needs Kubernetes Leases and intact data). Any writes committed without n1 are lost."
+        in loss
+    )
 
 
 def test_an_unproven_choice_with_every_wal_gives_its_reason():

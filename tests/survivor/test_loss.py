@@ -61,7 +61,11 @@ BETWEEN = "Writes between 2026-01-02 11:58:17 and 11:58:51 UTC may be lost."
         (chief(*SIGNS), (ended(2, "2026-01-03T00:00:00Z"),), "11:58:17 and 2026-01-03 00:00:01 UTC"),
         (chief(*SIGNS), (ended(2, AFTER), gone(3)), "Writes after 2026-01-02 11:58:17 UTC may be lost."),
         (chief(*SIGNS), (ended(2, BEFORE),), "Writes after 2026-01-02 11:58:17 UTC may be lost."),
-        (chief(*SIGNS, renewed=None), (ended(2, AFTER),), "The loss window is unknown."),
+        (
+            chief(*SIGNS, renewed=None),
+            (ended(2, AFTER),),
+            "The loss window is unknown (it needs Kubernetes Leases and intact data).",
+        ),
     ],
     ids=[
         "plain",
