@@ -7,6 +7,7 @@ next task. A `fabfile.py` needs one line: `from fleetrecover.tasks import *`.
 
 from __future__ import annotations
 
+import functools
 import inspect
 import os
 import shlex
@@ -17,9 +18,9 @@ from typing import Any
 from fleetrecover import of_locale
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
-from fleetrecover.errors import Degraded, QuorumLost
+from fleetrecover.errors import Degraded, QuorumLost, UsageError
 from fleetrecover.language import _, speak, told
-from fleetrecover.remote.fab import as_task, list_tasks_in_order
+from fleetrecover.remote.fab import as_task, given_options, is_dry, list_tasks_in_order
 
 Text = str | None
 
@@ -27,6 +28,8 @@ Text = str | None
 def program(inventory: Text, *words: str, then: str = "") -> None:
     """Run fleetrecover, and exit with its code if that is not 0. `then` is the next task, printed for codes 0, 10 and 11."""
     front = ["--inventory", inventory] if inventory else []
+    if settings.dry_run or "echo" in given_options():
+        front.append("--verbose")  # prints each step's commands
     code = root.run([*front, *words])
     if then and code in (0, Degraded.code, QuorumLost.code):
         print(told(_("next: `fab {then}`", then=then)), file=sys.stderr)
@@ -65,12 +68,45 @@ HELP = {
 speak(of_locale(os.environ))
 
 
+_HONOURED = {"dry", "echo", "ssh-config", "collection", "search-root", "debug", "no-dedupe", "write-pyc"}
+"""Fabric's options that the tasks or Fabric itself apply. Any other is refused, also one that a later Fabric adds."""
+
+_INSTEAD = {
+    "hosts": _("the hosts come from hosts.toml. To run a step on one of them, put --host NAME after the task"),
+    "identity": _("set {key} under [ssh] in hosts.toml", key="key"),
+    "connect-timeout": _("set {key} under [ssh] in hosts.toml", key="connect_timeout"),
+    "prompt-for-passphrase": _("load the key with `ssh-add`"),
+}
+
+
+def _apply_fabric_options(context: Any) -> None:
+    """Honour Fabric's own options, or exit with a usage error that names the first one that would be ignored."""
+    given = given_options()
+    for name in given:
+        if name not in _HONOURED:
+            message = _("these tasks do not support Fabric's --{option}; nothing was changed", option=name)
+            hint = _INSTEAD.get(name, _("run the same command without it"))
+            raise SystemExit(root.fail(UsageError(message, hint=hint)))
+    if "ssh-config" in given:
+        os.environ["FLEETRECOVER_SSH_CONFIG"] = given["ssh-config"]
+    settings.dry_run = is_dry(context)
+
+
 def runbook_task(body: Callable[..., None]) -> Any:
-    """Make a Fabric task whose help is in the current language."""
+    """Make a Fabric task that checks Fabric's options first, and whose help is in the current language."""
     body.__doc__ = told(body.__doc__ or "")
     taken = inspect.signature(body).parameters
     helped = {name: told(means) for name, means in HELP.items() if name in taken}
-    return as_task(body, body.__name__.replace("_", "-"), helped)
+
+    @functools.wraps(body)
+    def checked(context: Any, *arguments: Any, **options: Any) -> None:
+        _apply_fabric_options(context)
+        try:
+            body(context, *arguments, **options)
+        finally:
+            settings.dry_run = False
+
+    return as_task(checked, body.__name__.replace("_", "-"), helped)
 
 
 @runbook_task

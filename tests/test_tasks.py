@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from fabric.main import make_program
 
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
@@ -46,6 +47,71 @@ def test_the_tasks_are_listed_in_the_runbooks_order() -> None:
     )
     rows = re.findall(r"^  ([a-z-]+) +(\d+)\. ", done.stdout, re.MULTILINE)
     assert rows == [(name, str(number)) for number, name in enumerate(ORDER, 1)]
+
+
+@pytest.fixture
+def fab(monkeypatch):
+    """Run Fabric's command line in this process, and return the exit code."""
+
+    def run(line):
+        program = make_program()
+        monkeypatch.setattr("fleetrecover.remote.fab.program", program)
+        try:
+            program.run(["fab", "--write-pyc", "--search-root", str(ROOT), *line.split()])
+        except SystemExit as end:
+            return end.code
+        return 0
+
+    monkeypatch.setattr("getpass.getpass", lambda _: "secret")
+    for name, value in {"by_hand": None, "_consoles": {}, "json": False, "verbose": False}.items():
+        monkeypatch.setattr(settings, name, value)
+    return run
+
+
+@pytest.mark.parametrize(
+    ("line", "named"),
+    [
+        ("--dry -H n2 fence", "--hosts"),
+        ("fence -H n2", "--hosts"),
+        ("-i key undo ab12", "--identity"),
+        ("fence --identity key", "--identity"),
+        ("-t 5 survey", "--connect-timeout"),
+        ("-T 5 reset", "--command-timeout"),
+        ("-w fence", "--warn-only"),
+        ("-p fence", "--pty"),
+        ("--hide both fence", "--hide"),
+        ("-f other.yml fence", "--config"),
+        ("--prompt-for-passphrase fence", "--prompt-for-passphrase"),
+        ("--prompt-for-login-password fence", "--prompt-for-login-password"),
+        ("--prompt-for-sudo-password fence", "--prompt-for-sudo-password"),
+    ],
+)
+def test_an_option_of_fabric_that_would_be_ignored_is_refused_by_name(fab, monkeypatch, capsys, line, named):
+    monkeypatch.setattr(root, "run", pytest.fail)
+    assert fab(line) == 2
+    assert f"{named};" in capsys.readouterr().err
+
+
+def test_fabrics_ssh_config_is_used(fab, monkeypatch, tmp_path):
+    config, used = tmp_path / "config", []
+    config.touch()
+    monkeypatch.setenv("FLEETRECOVER_SSH_CONFIG", "another")
+    monkeypatch.setattr(root, "run", lambda _: used.append(os.environ["FLEETRECOVER_SSH_CONFIG"]))
+    assert fab(f"-S {config} verify") == 0
+    assert used == [str(config)]
+
+
+@pytest.mark.parametrize(("line", "variable"), [("--dry fence", "0"), ("fence -R", "0"), ("fence", "1")])
+def test_a_dry_task_prints_its_commands_and_takes_no_lock(fab, monkeypatch, capsys, line, variable):
+    survey = FakeFleet.broken(3, wiped=2).survey()
+    monkeypatch.setenv("INVOKE_RUN_DRY", variable)
+    monkeypatch.setenv("FABRIC_RUN_DRY", variable)
+    with acted(Situation(survey)), monkeypatch.context() as patch:
+        patch.setattr("fleetrecover.flows.session.hold_nodes", pytest.fail)
+        assert fab(f"{line} --yes {survey.fleet.cluster}") == 0
+    shown = capsys.readouterr().err
+    assert "docker stop" in shown
+    assert shown.endswith("Dry run: nothing was changed.\n")
 
 
 def test_every_task_of_a_step_is_one_that_fab_has() -> None:

@@ -11,6 +11,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+import typer
+
 from fleetrecover.errors import Refused
 from fleetrecover.language import _, counted, told
 from fleetrecover.report.events import LinedEvents, Lines
@@ -58,6 +60,8 @@ class GlobalOptions:
     greeted: bool = False
     by_hand: str | None = None
     """Set when running step by step through `fab`: the options that the next task needs."""
+    dry_run: bool = field(default=False, kw_only=True)
+    """Set by `fab --dry`: the command ends where it would ask for confirmation."""
     _consoles: dict[bool, Any] = field(default_factory=dict)
 
     def clear_greeting(self) -> None:
@@ -206,7 +210,10 @@ def confirmer(fleet: Fleet, yes: str | None) -> Any:
 
 
 def ask(cluster: str, yes: str | None) -> None:
-    """Raise Refused unless the cluster's name was given."""
+    """Raise Refused unless the cluster's name was given. A dry run ends here, with exit code 0."""
+    if settings.dry_run:  # no node is locked or changed before this question, and --yes must not answer it
+        say(_("Dry run: nothing was changed."))
+        raise typer.Exit(0)
     if yes is not None:
         if yes != cluster:
             raise Refused(

@@ -15,9 +15,9 @@ from fleetrecover.apply.handlers import RECOVER
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import FleetRecoverError, Refused, StoppedPartWay, UsageError
-from fleetrecover.facts import RESEED
+from fleetrecover.facts import RESEED, Survey
 from fleetrecover.flows.observe import RecoverEnvironment, look
-from fleetrecover.flows.session import CHANGED, Flow, Observation, RunHandle, carry_out
+from fleetrecover.flows.session import CHANGED, Flow, NothingToDo, Observation, RunHandle, carry_out
 from fleetrecover.language import _, formatted
 from fleetrecover.planning.fingerprint import fingerprint
 from fleetrecover.planning.plan import Plan
@@ -54,7 +54,9 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
     def command(self) -> str:  # type: ignore[override]
         return f"fab {self.task}"
 
-    def look(self, agreed: Observation[tuple[Diagnosis, Plan]] | None) -> Observation[tuple[Diagnosis, Plan]]:
+    def look(
+        self, agreed: Observation[tuple[Diagnosis, Plan]] | None
+    ) -> Observation[tuple[Diagnosis, Plan]] | NothingToDo[tuple[StepResult, ...]]:
         survey, diagnosis, plan = look(self.means, self.wish, run=agreed.run if agreed else None)
         if plan is None:
             if agreed is not None:
@@ -68,6 +70,10 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
             )
         chosen, first = ready(plan, self.task, self.host)
         if not chosen and agreed is None:
+            if self.task in ("start", "promote") and _has_joined(survey, plan, self.host):
+                # On some etcd versions a member joins as a voter. The runbook's loop is the same for all of them.
+                self.means.confirm(survey, diagnosis, plan)  # gives the caller the plan, to name the next task
+                return NothingToDo(())
             raise Refused(
                 _(
                     "cannot run {task}{host} now",
@@ -121,6 +127,16 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
             if outcome.error is not None:
                 raise stopped(self.task, outcome.node, outcome.error)
         return result
+
+
+def _has_joined(survey: Survey, plan: Plan, host: str | None) -> bool:
+    """Return whether the member that this run added last, or the one on `host`, is a voter."""
+    if not plan.resumed or len(survey.healthy) < 2:
+        return False
+    left = [step for step in plan.steps if step.tasks and not isinstance(step, s.OwnAffair)]
+    if any(isinstance(step, s.AddMember) and step.node == host for step in left):
+        return False
+    return not left or isinstance(left[0], s.AddMember)
 
 
 def stopped(task: str, node: str, error: FleetRecoverError) -> FleetRecoverError:

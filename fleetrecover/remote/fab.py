@@ -1,4 +1,4 @@
-"""The parts of Fabric and Invoke that `fleetrecover.tasks` needs: making a task, and ordering `fab --list`."""
+"""The parts of Fabric and Invoke that `fleetrecover.tasks` needs: making a task, reading fab's options, ordering `fab --list`."""
 
 from __future__ import annotations
 
@@ -6,12 +6,25 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from fabric import task
+from fabric.main import program
 from invoke.program import Program
 
 
 def as_task(body: Callable[..., None], name: str, options: Mapping[str, str]) -> Any:
     """Return `body` as a Fabric task. `options` has the help text of each parameter."""
     return task(name=name, help=dict(options))(body)
+
+
+def given_options() -> dict[str, Any]:
+    """Return the options of Fabric itself that are on the command line, by their long names."""
+    if not hasattr(program, "core"):  # the task was called from Python, not by `fab`
+        return {}
+    return {max(option.names, key=len): option.value for option in program.args.values() if option.got_value}
+
+
+def is_dry(context: Any) -> bool:
+    """Return whether a task must change nothing. Fabric's files and environment can ask for that, like `--dry`."""
+    return context is not None and bool(context.config.run.dry)
 
 
 def list_tasks_in_order(names: Sequence[str]) -> None:

@@ -32,7 +32,7 @@ def lose_writes(lab: Lab) -> tuple[float, float]:
     for __ in range(6):
         pair = {"key": b"/registry/leases/kube-system/kube-scheduler", "value": lease(int(time.time()))}
         body = {name: b64encode(value).decode() for name, value in pair.items()}
-        client.connect("etcd1").request("POST", "/v3/kv/put", body)
+        client.connect("etcd1").request("POST", f"{client.api}/kv/put", body)
     lab.cut("etcd1")
     wait_until(lambda: client.healthy("etcd2") and client.healthy("etcd3"), "a leader without etcd1")
     first = time.time()
@@ -77,8 +77,10 @@ def test_a_resumed_run_and_its_report_state_the_first_window(fleet: Fleet, tmp_p
 
 @pytest.mark.slow
 @pytest.mark.timeout(1200)
-def test_the_runbook_runs_as_printed_states_one_window_and_closes_its_run(fleet: Fleet, tmp_path: Path) -> None:
-    lab, tool = fleet(3, "3.5.30")
+@pytest.mark.parametrize(("etcd", "asked"), [("3.5.30", 13), ("3.5.16", 12), ("3.4.3", 11), ("3.3.25", 10)])
+def test_the_runbook_runs_as_printed_states_one_window_and_closes_its_run(fleet, tmp_path, etcd, asked) -> None:
+    """A member that joins as a voter needs fewer steps."""
+    lab, tool = fleet(3, etcd)
     lost = lose_writes(lab)
     [block] = re.findall(r"```sh\n(.*?)```", (ROOT / "docs" / "runbook.md").read_text(), re.DOTALL)
     confirming = "".join(f'{name}() {{ command {name} "$@" --yes {lab.name}; }}\n' for name in ("fab", "fleetrecover"))
@@ -93,7 +95,7 @@ def test_the_runbook_runs_as_printed_states_one_window_and_closes_its_run(fleet:
     )
     assert done.returncode == 0, done.stdout
     prompts = done.stdout.split("Data loss:")[1:]
-    assert len(prompts) == 13
+    assert len(prompts) == asked
     assert len({window for prompt in prompts for window in stated("Data loss:" + prompt, lost)}) == 1
     after = tool.run("diagnose", "--json")
     assert (after.code, after.document["run"]) == (0, None)

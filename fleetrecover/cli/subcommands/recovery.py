@@ -346,7 +346,8 @@ def step(
 ) -> None:
     """Run one kind of step, as the `fab` tasks do."""
     from fleetrecover.flows.single_step import do_next, named, ready, what_next
-    from fleetrecover.report.console import print_steps
+    from fleetrecover.planning.plan import Stage
+    from fleetrecover.report.console import print_stages, print_steps
     from fleetrecover.report.data_loss import data_loss
     from fleetrecover.report.overview import print_labelled
     from fleetrecover.report.tables import prose
@@ -358,13 +359,14 @@ def step(
         nonlocal told
         chosen, __ = ready(plan, task, host)
         told = what_next(plan, chosen, settings.by_hand or "")
+        if not chosen:
+            return
         done[:] = named(chosen)
-        print_steps(
-            settings.err,
-            _("fab {task}, of run {run}: {verdict}", task=task, run=plan.run, verdict=term(diagnosis.verdict.value)),
-            chosen,
-            survey.fleet,
-        )
+        title = _("fab {task}, of run {run}: {verdict}", task=task, run=plan.run, verdict=term(diagnosis.verdict.value))
+        if settings.verbose:
+            print_stages(settings.err, [Stage(task, title, (chosen,))], steps=False, commands_of=survey.fleet)
+        else:
+            print_steps(settings.err, title, chosen, survey.fleet)
         print_labelled(settings.err, _("Data loss"), data_loss(survey, diagnosis))
         ask(survey.fleet.cluster, yes)
 
@@ -376,5 +378,7 @@ def step(
 
         steps = [outcome_document(outcome) for outcome in outcomes]
         print_json({"schema": 1, "task": task, "steps": steps, "next": told})
+    elif not done:
+        prose(settings.out, _("{task}: not needed, the member is already a voter; {details}", task=task, details=told))
     else:
         prose(settings.out, _("{task}: done on {done}; {details}", task=task, done=", ".join(done), details=told))
