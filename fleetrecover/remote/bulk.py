@@ -142,8 +142,9 @@ class ProcessWire:
         self._early: list[tuple[int, bytes]] = []
         for descriptor in (self._stdin, *self._streams):
             os.set_blocking(descriptor, False)
-            with suppress(OSError):
-                fcntl.fcntl(descriptor, fcntl.F_SETPIPE_SZ, _PIPE_SIZE)
+            if hasattr(fcntl, "F_SETPIPE_SZ"):  # Linux only
+                with suppress(OSError):
+                    fcntl.fcntl(descriptor, fcntl.F_SETPIPE_SZ, _PIPE_SIZE)
         try:
             self.greet(timeout)
         except BaseException:

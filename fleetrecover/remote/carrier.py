@@ -10,6 +10,7 @@ from dataclasses import replace
 from typing import IO, Any, TypeVar
 
 from fleetrecover.commands.login_shell import LoginShell
+from fleetrecover.errors import FleetRecoverError
 from fleetrecover.language import _
 from fleetrecover.model import Command, Fleet, Host, Result
 from fleetrecover.remote import failures
@@ -17,6 +18,7 @@ from fleetrecover.remote.bulk import SMALL, RelayPipe
 from fleetrecover.remote.config.settings import TargetResolver
 from fleetrecover.remote.conversation import Progress
 from fleetrecover.remote.login_shell import LoginShells
+from fleetrecover.util.parsing import internal_error
 
 C = TypeVar("C", bound="Carrier")
 
@@ -36,7 +38,13 @@ class Carrier(ABC):
         """Run the commands one after another over one channel; one result each, whatever the exit codes are."""
         if not commands:
             return []
-        return self._converse(host, list(commands), self._shells.of(host))
+        try:
+            return self._converse(host, list(commands), self._shells.of(host))
+        except FleetRecoverError:
+            raise
+        except Exception as error:
+            # Every failure of a host is a RemoteError by now. A reader would take anything else for the node's odd output.
+            raise internal_error(error) from error
 
     def upload(self, host: Host, command: Command, source: IO[bytes], progress: Progress | None = None) -> Result:
         """Run one command with `source` streamed to its standard input.

@@ -339,9 +339,13 @@ def login_failed(
 
     `only_sha1` names a server that takes RSA keys with SHA-1 signatures alone; `rsa_refused`: it may be one of them.
     """
-    keys = ", ".join(tried) if tried else _("no keys (none found)")
+    keys = ", ".join(tried)
+    if not tried:
+        keys = _("no keys") if passed_over else _("no keys (none found)")
     not_offered = _("; not offered: {passed_over}", passed_over=", ".join(passed_over)) if passed_over else ""
     hint = _("`ssh -v {route}` shows more. The user and key are set under [ssh] in hosts.toml", route=route(target))
+    if passed_over:
+        hint = with_ssh_add(target, hint)
     beyond = [each for each in target.beyond_us if each.startswith("PKCS11Provider")]
     if only_sha1:
         why = _(
@@ -376,6 +380,28 @@ def login_failed(
         ),
         hint=hint,
     )
+
+
+def with_ssh_add(target: Target, hint: str) -> str:
+    """Put the command that unlocks a key before a hint, if one of the target's keys has a passphrase."""
+    for path in target.keys:
+        if _has_passphrase(path):
+            return _(
+                "a key with a passphrase must be in the agent: `ssh-add {key}`. {hint}",
+                key=_typed(str(path)),
+                hint=hint,
+            )
+    return hint
+
+
+def _has_passphrase(path: Path) -> bool:
+    try:
+        text = path.read_bytes()
+    except OSError:
+        return False
+    if b"BEGIN OPENSSH PRIVATE KEY" in text:
+        return b"b3BlbnNzaC1rZXktdjEAAAAABG5vbm" not in text  # base64 of the format's name and the cipher "none"
+    return b"ENCRYPTED" in text
 
 
 def unreadable_key(target: Target, path: Path, why: str) -> LoginFailed:

@@ -38,8 +38,8 @@ from fleetrecover.remote.known_hosts import KnownHosts
 
 _AT_ONCE = 4
 """Sessions on one connection at most; sshd's own limit is 10 (MaxSessions)."""
-_LONGEST_SOCKET = 70
-"""Characters of a directory for sockets: their paths have 108 at most, and ssh puts a suffix to them for a moment."""
+_LONGEST_SOCKET = 56
+"""Characters of the temporary directory. macOS allows a socket 104, of which our names and ssh's suffix take up to 48."""
 
 # Job control is off, so a background job's standard input is /dev/null unless it is redirected.
 _WATCH = """

@@ -94,6 +94,11 @@ def _cause(said: str) -> str:
 
 def _login(target: Target, shown: str) -> LoginFailed:
     keys = ", ".join(str(path) for path in target.keys) or _("ssh's default keys")
+    hint = _(
+        "`ssh -v {route}` shows more. For a server older than OpenSSH 7.2, use an ed25519 key or add "
+        "`PubkeyAcceptedAlgorithms +ssh-rsa` to ~/.ssh/config",
+        route=failures.route(target),
+    )
     return LoginFailed(
         target.label,
         _(
@@ -103,11 +108,7 @@ def _login(target: Target, shown: str) -> LoginFailed:
             keys=keys,
             shown=shown,
         ),
-        hint=_(
-            "`ssh -v {route}` shows more. For a server older than OpenSSH 7.2, use an ed25519 key or add "
-            "`PubkeyAcceptedAlgorithms +ssh-rsa` to ~/.ssh/config",
-            route=failures.route(target),
-        ),
+        hint=failures.with_ssh_add(target, hint),
     )
 
 

@@ -32,13 +32,15 @@ class QuickSocket(socket.socket):
     def tune(self) -> None:
         """Set the options of a connected socket."""
         self.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, int(1000 * limits.DEAD_PEER))
+        if hasattr(socket, "TCP_USER_TIMEOUT"):  # Linux only; elsewhere SSH's keepalives find a dead peer
+            self.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, int(1000 * limits.DEAD_PEER))
 
     def recv(self, *args: Any) -> bytes:
         """Receive, and acknowledge at once."""
         data = super().recv(*args)
-        with suppress(OSError):
-            self.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 1)
+        if hasattr(socket, "TCP_QUICKACK"):
+            with suppress(OSError):
+                self.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 1)
         return data
 
 

@@ -159,7 +159,8 @@ def readable_log(survey: Survey) -> bool:
 def local_file(wanted: str) -> Path | None:
     """Return the local file that `wanted` names; None if there is none, in which case it names a snapshot on the nodes."""
     path = Path(os.path.expanduser(wanted))  # noqa: PTH111  # raises nothing for a home of nobody
-    return path if path.is_file() else None
+    # Path.is_file raises before Python 3.14 if this account may not look, as for a node's /root/monday.zip
+    return path if os.path.isfile(path) else None  # noqa: PTH113
 
 
 def named_by_path(catalogue: Catalogue, wanted: str, directory: str) -> str:

@@ -42,6 +42,15 @@ def understood(source: str, read: Callable[[], T]) -> T:
         raise FormatError(_("unexpected content: {subject}", subject=_what(error)), source=source) from error
 
 
+def internal_error(error: Exception) -> FleetRecoverError:
+    """Return the error for an unexpected exception outside a parser, which `understood` does not blame on a node."""
+    LOG.debug("internal error", exc_info=error)
+    return FleetRecoverError(
+        _("internal error on this machine: {subject}", subject=_what(error)),
+        hint=_("this is a bug in fleetrecover. Run the same command with -v to see the traceback"),
+    )
+
+
 def _what(error: Exception) -> str:
     """Describe an exception by its type, its location in this package and its message, which may quote node output."""
     ours = [frame for frame in traceback.extract_tb(error.__traceback__) if frame.filename.startswith(_PACKAGE)]

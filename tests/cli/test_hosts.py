@@ -13,6 +13,7 @@ import pytest
 from fleetrecover.cli.context import settings
 from fleetrecover.cli.root import run
 from fleetrecover.errors import HostKeyProblem
+from fleetrecover.remote.config.tokens import login
 
 INVENTORY = """cluster = "prod"
 [ssh]
@@ -94,7 +95,7 @@ def test_a_person_reads_it(capsys: pytest.CaptureFixture[str]) -> None:
     assert "etcd1: core@10.0.0.11 port 2222\n  through    ops@bastion port 2200\n" in said
     assert "  keys       /k, /c (certificate), agent /agent\n  host keys  /kh, as second\n" in said
     assert "  runs as    core; root via docker, if core may use it\n" in said
-    assert "  runs as    root\n" in said
+    assert f"  runs as    {login()}" in said
     assert "SSH client: Paramiko" in said
 
 

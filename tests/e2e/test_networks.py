@@ -17,7 +17,7 @@ from tests.e2e.conftest import Fleet
 from tests.e2e.proxy import Proxy, proxied
 from tests.e2e.scenes import lose_two
 from tests.e2e.tool import Tool
-from tests.remote.sshd import Sshd, install
+from tests.remote.sshd import Sshd
 
 pytestmark = pytest.mark.lab
 
@@ -74,7 +74,6 @@ def sudo_that_takes(lab: Lab, name: str, seconds: float) -> Iterator[None]:
 @contextmanager
 def jump_host(lab: Lab, path: Path) -> Iterator[Sshd]:
     """An sshd of this machine that lets the lab's key in and forwards to the hosts."""
-    install()
     server = Sshd(path / "jump").start()
     server.authorize(lab.directory / "id_ed25519")
     try:

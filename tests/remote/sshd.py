@@ -14,11 +14,15 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 
-import pytest
-
 from fleetrecover.model import Fleet, Host, SshSettings
 
 SSHD = "/usr/sbin/sshd"
+PLAIN_USER, SUDO_USER, NO_SHELL_USER = "frplain", "frsudo", "frnoshell"
+"""Accounts that exist only in the server's mount namespace."""
+_PASSWD = f"""{PLAIN_USER}:*:64001:64001::/:/bin/sh
+{SUDO_USER}:*:64002:64002::/:/bin/sh
+{NO_SHELL_USER}:*:64003:64003::/:/usr/sbin/nologin
+"""
 
 
 def free_port() -> int:
@@ -60,12 +64,21 @@ class Sshd:
         config.write_text("\n".join([*self.extra, *self._settings(), ""]))
         Path("/run/sshd").mkdir(exist_ok=True)
         with (self.directory / "log").open("ab") as log:
-            self.process = subprocess.Popen([SSHD, "-D", "-e", "-f", str(config)], stderr=log, start_new_session=True)
+            self.process = subprocess.Popen(
+                [*self._with_own_accounts(), SSHD, "-D", "-e", "-f", str(config)], stderr=log, start_new_session=True
+            )
         for _ in range(500):
             with suppress(OSError), socket.create_connection(("127.0.0.1", self.port), 1):
                 return self
             time.sleep(0.01)
         raise RuntimeError((self.directory / "log").read_text())
+
+    def _with_own_accounts(self) -> list[str]:
+        """Return the start of a command that sees the test accounts and their sudo rule. This machine's stay unchanged."""
+        (self.directory / "passwd").write_text(Path("/etc/passwd").read_text() + _PASSWD)
+        (self.directory / "sudoers").write_text(f"root, {SUDO_USER} ALL=(root) NOPASSWD: ALL\n")
+        script = 'mount --bind "$0/passwd" /etc/passwd; mount --bind "$0/sudoers" /etc/sudoers; exec "$@"'
+        return ["unshare", "--mount", "--propagation", "slave", "sh", "-ec", script, str(self.directory)]
 
     def _settings(self) -> list[str]:
         return [
@@ -153,32 +166,3 @@ class Sshd:
             self.process.wait(10)
             self.process = None
         shutil.rmtree(self.open_directory, ignore_errors=True)
-
-
-def install() -> None:
-    """Install sshd where it is missing, without letting its package start a service."""
-    if Path(SSHD).exists():
-        return
-    if shutil.which("apt-get") is None:
-        pytest.skip("there is no sshd")
-    guard = Path("/usr/sbin/policy-rc.d")
-    ours = not guard.exists()
-    if ours:
-        guard.write_text("#!/bin/sh\nexit 101\n")
-        guard.chmod(0o755)
-    try:
-        command = [
-            "apt-get",
-            "install",
-            "-y",
-            "--no-install-recommends",
-            "-o",
-            "DPkg::Lock::Timeout=300",
-            "openssh-server",
-        ]
-        subprocess.run(
-            command, check=True, capture_output=True, env={**os.environ, "DEBIAN_FRONTEND": "noninteractive"}
-        )
-    finally:
-        if ours:
-            guard.unlink()

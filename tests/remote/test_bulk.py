@@ -21,7 +21,7 @@ from fleetrecover.remote.bulk import SMALL, BulkUnavailable, ProcessWire, RelayP
 from fleetrecover.remote.config.resolve import find_client
 from fleetrecover.remote.config.settings import Target, TargetResolver
 from fleetrecover.remote.openssh import OpenSshTransport
-from tests.remote.sshd import Sshd
+from tests.remote.sshd import PLAIN_USER, Sshd
 from tests.remote.test_script import left, running
 
 lab = pytest.mark.lab
@@ -176,10 +176,10 @@ def test_an_unknown_host_key_anywhere_is_refused(make_sshd: Callable[..., Sshd],
 
 @lab
 @needs_client
-def test_the_reason_is_said_as_precisely_as_without_the_client(sshd: Sshd, plain_user: str) -> None:
+def test_the_reason_is_said_as_precisely_as_without_the_client(sshd: Sshd) -> None:
     cases: list[tuple[dict[str, object], type[Exception]]] = [
         ({"user": "nobody-of-that-name"}, LoginFailed),
-        ({"user": plain_user, "sudo": True}, SudoFailed),
+        ({"user": PLAIN_USER, "sudo": True}, SudoFailed),
         ({"port": 1}, Unreachable),
     ]
     for settings, kind in cases:

@@ -21,6 +21,7 @@ import pytest
 
 from fleetrecover import bounds
 from fleetrecover.errors import (
+    FleetRecoverError,
     HostKeyProblem,
     LoginFailed,
     OutcomeUnknown,
@@ -35,7 +36,8 @@ from fleetrecover.remote.carrier import Carrier
 from fleetrecover.remote.config.resolve import find_client
 from fleetrecover.remote.config.settings import TargetResolver
 from fleetrecover.remote.openssh import OpenSshTransport
-from tests.remote.sshd import Sshd, free_port, make_key, public
+from fleetrecover.survey.collect import take_survey
+from tests.remote.sshd import NO_SHELL_USER, PLAIN_USER, SUDO_USER, Sshd, free_port, make_key, public
 from tests.remote.test_script import running
 
 lab = pytest.mark.lab
@@ -76,9 +78,9 @@ def kind(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Non
 
 
 @contextmanager
-def transport(fleet: Fleet, **options: object) -> Iterator[Carrier]:
+def transport(fleet: Fleet, config: str = "none", **options: object) -> Iterator[Carrier]:
     """A transport that reads nobody's ~/.ssh/config."""
-    settings = TargetResolver(fleet, config="none")
+    settings = TargetResolver(fleet, config=config)
     carrier: Carrier
     if _KIND == "openssh":
         carrier = OpenSshTransport(fleet, settings=settings, **options)  # type: ignore[arg-type]
@@ -334,35 +336,42 @@ def test_a_server_that_wants_a_password(make_sshd: Callable[..., Sshd]) -> None:
 
 
 @lab
-def test_a_user_without_a_shell(sshd: Sshd, no_shell_user: str) -> None:
-    assert "`sh` did not start" in refusal(sshd.fleet(user=no_shell_user), LoginFailed).message
+def test_a_user_without_a_shell(sshd: Sshd) -> None:
+    assert "`sh` did not start" in refusal(sshd.fleet(user=NO_SHELL_USER), LoginFailed).message
 
 
 @lab
-def test_sudo_that_is_refused(sshd: Sshd, plain_user: str) -> None:
-    error = refusal(sshd.fleet(user=plain_user, sudo=True), SudoFailed)
-    assert plain_user in error.message
-    assert f"{plain_user} ALL=(root) NOPASSWD: ALL" in str(error.hint)
+def test_sudo_that_is_refused(sshd: Sshd) -> None:
+    error = refusal(sshd.fleet(user=PLAIN_USER, sudo=True), SudoFailed)
+    assert PLAIN_USER in error.message
+    assert f"{PLAIN_USER} ALL=(root) NOPASSWD: ALL" in str(error.hint)
 
 
 @lab
-def test_sudo_that_is_granted(sshd: Sshd, plain_user: str) -> None:
-    rules = Path(f"/etc/sudoers.d/{plain_user}")
-    if not rules.parent.exists():
-        pytest.skip("there is no sudo")
-    rules.write_text(f"{plain_user} ALL=(root) NOPASSWD: ALL\n")
-    try:
-        for plain in (True, False):
-            fleet = sshd.fleet(user=plain_user, sudo=plain)
-            wanted = "0\n" if plain else f"{shell_id(plain_user)}\n"
-            assert ask(fleet, Command("id", "id -u"), Command("slow", "sleep 4721", timeout=1))[0] == wanted
-            assert running("sleep 4721") == []
-    finally:
-        rules.unlink()
+def test_sudo_that_is_granted(sshd: Sshd) -> None:
+    for sudo, wanted in ((True, "root"), (False, SUDO_USER)):
+        fleet = sshd.fleet(user=SUDO_USER, sudo=sudo)
+        assert ask(fleet, Command("id", "id -un"), Command("slow", "sleep 4721", timeout=1))[0] == f"{wanted}\n"
+        assert running("sleep 4721") == []
 
 
-def shell_id(user: str) -> str:
-    return subprocess.run(["id", "-u", user], capture_output=True, text=True, check=True).stdout.strip()
+@lab
+def test_a_locked_key_of_ssh_config_is_answered_with_ssh_add(sshd: Sshd, tmp_path: Path, monkeypatch) -> None:
+    key = make_key(tmp_path / "key", passphrase="secret")
+    (tmp_path / "config").write_text(f"IdentityFile {key}\nIdentityAgent none\n")
+    fleet = sshd.fleet(key=None)
+    with transport(fleet, str(tmp_path / "config")) as carrier, pytest.raises(LoginFailed) as caught:
+        carrier.batch(fleet.hosts[0], [HELLO])
+    assert f"`ssh-add {key}`" in caught.value.hint
+    assert "none found" not in caught.value.message
+
+
+def test_a_bug_in_the_transport_is_not_blamed_on_the_node(monkeypatch) -> None:
+    monkeypatch.setattr("fleetrecover.remote.login_shell.LoginShells.of", lambda *_: socket.NO_SUCH_OPTION)
+    fleet = nowhere(free_port())
+    with transport(fleet) as carrier, pytest.raises(FleetRecoverError, match="internal error") as caught:
+        take_survey(fleet, carrier)
+    assert caught.value.code == 1
 
 
 # --- unreachable
