@@ -13,7 +13,7 @@ from fleetrecover.language import _, counted, formatted, joined, term
 from fleetrecover.language.pages import told_page
 from fleetrecover.report import losses
 from fleetrecover.report.outcomes import check_mark, outcome_name
-from fleetrecover.report.summary import kept, summary
+from fleetrecover.report.summary import kept, sentences, summary
 from fleetrecover.report.svg import before_and_after, timeline
 from fleetrecover.report.timeline import Session, StepRecord, Timeline
 from fleetrecover.steps.labels import name_of
@@ -38,6 +38,7 @@ code, pre { font: 13px/1.4 ui-monospace, monospace; } pre { white-space: pre-wra
 :focus-visible { outline: 2px solid var(--bar); outline-offset: 2px; }
 .scroll { overflow-x: auto; max-width: 100%; margin: .5rem 0; } svg { display: block; font: 14px system-ui, sans-serif; }
 svg text { fill: var(--ink); } svg .name { font-weight: 600; } .grid { stroke: var(--rule); }
+.stage { stroke: var(--soft); stroke-width: 5; stroke-linecap: round; }
 .session { stroke: var(--soft); stroke-dasharray: 4 3; } .bar { stroke: var(--paper); stroke-width: 1; }
 .done { fill: var(--bar); } .wait { fill: url(#hatch); } .failed { fill: var(--bad); }
 .hatch-ground { fill: var(--bar2); } .hatch-line { fill: var(--bar); }
@@ -163,7 +164,7 @@ def _diagnosis(body: Element, found: Mapping[str, Any]) -> None:
                     ),
                 ),
                 (_("WALs missing"), ", ".join(choice.get("missing") or ())),
-                (_("may be missing"), joined("; ", choice.get("may_miss") or ())),
+                (_("may be missing"), sentences(choice.get("may_miss") or ())),
                 (_("reasons"), joined("; ", choice.get("doubts") or ())),
                 (_("what this choice loses"), choice.get("loses") or ""),
             ],

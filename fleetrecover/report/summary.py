@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
@@ -61,15 +61,18 @@ def _lost(choice: Mapping[str, Any], diagnosis: Mapping[str, Any]) -> str:
             condition=CONDITION,
         )
     missing = ", ".join(choice.get("missing") or ())
-    told = [
-        *loses,
-        _("writes that only {missing} held", missing=missing) if missing else "",
-        *(choice.get("may_miss") or ()),
-    ]
-    return _(
-        "best available, not proven complete: {details}",
-        details=joined("; ", (each for each in told if each)) or _("see the reasons below"),
+    told = list(loses)
+    if missing:
+        told.append(_("writes that only {missing} held", missing=missing))
+    result = _(
+        "best available, not proven complete: {details}", details=joined("; ", told) or _("see the reasons below")
     )
+    return sentences([result, *(choice.get("may_miss") or ())])
+
+
+def sentences(texts: Iterable[str]) -> str:
+    """Join the texts of a journal so that each ends with one full stop."""
+    return joined(" ", (text if str(text).endswith(".") else _("{sentence}.", sentence=text) for text in texts))
 
 
 def _outage(story: Timeline) -> str:
@@ -126,15 +129,30 @@ def _last_report(story: Timeline) -> Mapping[str, Any]:
 
 
 def kept(story: Timeline) -> list[tuple[str, str]]:
-    """Return (node, backup) pairs for data and containers; empty after an undo or clean."""
+    """Return (node, backup) pairs for the data and containers that remain; empty after an undo or clean."""
     if story.outcome in ("undone", "cleaned"):
         return []
-    found: dict[tuple[str, str], None] = {}
+    data: list[tuple[str, str]] = []
+    fenced: dict[str, set[str]] = {}
     for session in story.sessions:
         for act in session.acts:
-            if act.step in KEEPING and act.ended and act.error is None and act.detail:
-                found[act.node, act.detail] = None
-    return list(found)
+            if not act.ended or act.error is not None or not act.detail:
+                continue
+            if act.step == "Fence":
+                fenced.setdefault(act.node, set()).update(act.detail.split(", "))
+            elif act.step == "StartOriginal":
+                fenced[act.node] = _still_fenced(fenced.get(act.node, set()), act.detail.partition(",")[0])
+            elif act.step in KEEPING:
+                data.append((act.node, act.detail))
+    containers = [(node, ", ".join(sorted(names))) for node, names in fenced.items() if names]
+    return list(dict.fromkeys(containers + data))
+
+
+def _still_fenced(names: set[str], started: str) -> set[str]:
+    """Return a node's fenced containers without the one that was renamed to `started`, and is no backup any more."""
+    if len(names) == 1:
+        return set()
+    return {name for name in names if not name.startswith(f"{started}.")}
 
 
 def members(story: Timeline) -> tuple[list[tuple[str, str, bool]], list[tuple[str, str, bool]]]:

@@ -16,6 +16,8 @@ from fleetrecover.steps.labels import name_of, waits
 
 LANE, NAME, BAR = 44, 14, 20
 """The heights of a lane, of its node name and of its bars. Widths are percentages, so that they scale to a phone."""
+_STAGE = 30
+"""The height of a stage's row."""
 BESIDE, LETTER = 60, 9
 """The width of the "Before" label next to the member boxes, and of one letter in a box."""
 SHRINKS = 430
@@ -64,12 +66,13 @@ def _spans(session: Session) -> list[tuple[StepRecord, float, float]]:
 
 
 def timeline(parent: Element, story: Timeline) -> None:
-    """Add the timeline: a lane for each node, and a bar for each step in the journal."""
+    """Add the timeline: a lane for each node, a bar for each step in the journal, and a named row for each stage."""
     bars, begins, length = placed(story)
     nodes = list(dict.fromkeys(bar.act.node for bar in bars))
     if not nodes:
         return
-    height = LANE * len(nodes) + 30
+    stages = _stages(bars)
+    height = LANE * len(nodes) + _STAGE * len(stages) + 30
     about = _(
         "{steps} on {nodes} in {length:,.0f} s; the table below has each",
         steps=counted(len(bars), "step"),
@@ -87,6 +90,24 @@ def timeline(parent: Element, story: Timeline) -> None:
         for bar in bars:
             if bar.act.node == node:
                 _bar(svg, bar, lane, 100 / length)
+    for row, (title, steps) in enumerate(stages.items()):
+        _stage_row(svg, title, steps, LANE * len(nodes) + _STAGE * row, 100 / length)
+
+
+def _stages(bars: Sequence[Placed]) -> dict[str, list[Placed]]:
+    """Group the bars by the title of their stage. A step that `fab` ran has no stage, and goes by its own name."""
+    stages: dict[str, list[Placed]] = {}
+    for bar in bars:
+        stages.setdefault(bar.act.stage or name_of(bar.act.step), []).append(bar)
+    return stages
+
+
+def _stage_row(svg: Element, title: str, steps: Sequence[Placed], top: int, scale: float) -> None:
+    SubElement(svg, "text", {"x": "0", "y": str(top + NAME)}).text = title
+    y = str(top + NAME + 8)
+    for step in steps:
+        span = {"x1": f"{step.start * scale:.2f}%", "x2": f"{step.end * scale:.2f}%", "y1": y, "y2": y}
+        SubElement(svg, "line", {"class": "stage", **span})
 
 
 def _bar(svg: Element, bar: Placed, lane: int, scale: float) -> None:

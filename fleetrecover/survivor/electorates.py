@@ -111,7 +111,7 @@ def _unknown(top: Log, reach: int) -> str:
         else _("entry {reach}", reach=reach)
     )
     return _(
-        "no readable WAL shows the voters before {behind}, and committed entry {commit} follows closely: if the "
+        "no readable WAL shows the voters before {behind}, and few entries were committed since (up to {commit}). If the "
         "voters changed just before, the earlier voters may have acknowledged more writes",
         behind=behind,
         commit=top.commit,

@@ -187,11 +187,12 @@ def test_what_is_not_proven_is_not_called_nothing() -> None:
     doubtful = CHOICE | {
         "proof": "best-available",
         "missing": ["etcd2"],
-        "may_miss": ["etcd2 may have had more writes"],
+        "may_miss": ["The window is unknown.", "etcd2 may have had more writes"],
     }
     found = told([begin(diagnosis=LOST | {"survivor": doubtful})])
     assert (
-        "not proven complete: writes that only etcd2 held; etcd2 may have had more writes" in found["what may be lost"]
+        "not proven complete: writes that only etcd2 held. The window is unknown. etcd2 may have had more writes."
+        in found["what may be lost"]
     )
     assert "does not show it writable" in found["downtime"]
     overridden = CHOICE | {"loses": "entries 5 to 9"}
@@ -208,6 +209,21 @@ def test_members_before_and_after() -> None:
     before, after = members(tell("r1", "prod", WHOLE))
     assert [state for _, state, _ in before] == ["no leader", "no data", "unreachable"]
     assert [(name, well) for name, _, well in after] == [("etcd1", True), ("etcd2", True), ("etcd3", False)]
+
+
+def test_each_stage_is_named_in_the_picture() -> None:
+    assert ">Fence every node</text>" in html.render(tell("r1", "prod", WHOLE))
+
+
+def test_a_container_that_was_started_again_is_no_backup() -> None:
+    events = [*WHOLE[:-1], *step(20, "Fence", "etcd3", 1.0, detail="etcd.old, etcd-fix.old")]
+    for node in ("etcd1", "etcd3"):
+        events += step(22, "StartOriginal", node, 1.0, detail="etcd, restart policy always")
+    assert kept(tell("r1", "prod", events)) == [
+        ("etcd2", "etcd.old"),
+        ("etcd3", "etcd-fix.old"),
+        ("etcd1", "/var/lib/etcd.fleetrecover/r1/original"),
+    ]
 
 
 def test_what_is_kept_until_it_is_removed() -> None:
