@@ -63,7 +63,7 @@ class Losses:
     """The objects that differ between the data that is given up (`source`) and the data that replaces it (`target`).
 
     `counts` covers all of them, `names` the first `bounds.LOSS_NAMES`. `heartbeats` counts those that were left out.
-    `problem` says why nothing could be listed, and `notes` why the list may be inexact.
+    `problem` says why the full loss is unknown, and `notes` why the list may be inexact.
     """
 
     source: str

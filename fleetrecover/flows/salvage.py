@@ -48,7 +48,7 @@ from fleetrecover.etcd.salvage import (
     visible_damage,
 )
 from fleetrecover.facts import RESEED, DataCheck, NodeFacts, Problem, Survey
-from fleetrecover.language import _, counted, formatted, joined
+from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Host, Transport
 from fleetrecover.planning.methods.reseed_preflight import ReseedSpec, specify_reseed
 from fleetrecover.remote import look_at
@@ -401,8 +401,10 @@ def _paired(survey: Survey, files: _MemberFiles, node: NodeFacts, wish: RecoverO
         damage = _with_database(_("last WAL record fails its checksum"), _reason(node.db_problem))
         check = replace(check, damage=damage)
     if found.pair.lossy and not wish.accept_damage:
-        named = [_("the WAL names {keys}", keys=counted(len(found.lost), "affected key"))] if found.lost else []
-        return replace(node, check=replace(check, last_resort=joined("; ", [*found.pair.doubts, *named])))
+        extent = _("the number of affected keys is unknown")
+        if found.lost:
+            extent += _(" (the WAL names {count:,} of them)", count=len(found.lost))
+        return replace(node, check=replace(check, last_resort=joined("; ", [*found.pair.doubts, extent])))
     check = replace(check, lost_keys=tuple(map(_named, found.lost)))
     return replace(
         node, check=check, pair=found.pair, log=found.log, log_problem=None, db=found.db, db_problem=None, received=()

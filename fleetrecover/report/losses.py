@@ -27,17 +27,18 @@ Document = Mapping[str, Any]
 
 def summary_rows(losses: Document) -> list[tuple[str, str]]:
     """Return a title and a line for each effect, such as ("Removed", "3 deployments, 1 secret in shop")."""
+    rows = []
     if losses["problem"]:
-        return [(_("Objects"), _("unknown: {problem}", problem=losses["problem"]))]
-    rows = [
-        (
-            title,
-            group_summary([group for group in losses["groups"] if group["effect"] == effect])
-            or counted(total, "object"),
-        )
-        for effect, title in TITLES.items()
-        if (total := losses["totals"][effect])  # a support archive has only the totals
-    ]
+        rows.append((_("Objects"), _("unknown: {problem}", problem=losses["problem"])))
+    for effect, title in TITLES.items():
+        total = losses["totals"][effect]
+        if not total:
+            continue
+        groups = [group for group in losses["groups"] if group["effect"] == effect]
+        amount = group_summary(groups) or counted(total, "object")  # a support archive has only the totals
+        if losses["problem"]:
+            amount = _("at least {amount}", amount=amount)
+        rows.append((title, amount))
     rows = rows or [(_("Objects"), _("none lost, apart from heartbeats") if losses["heartbeats"] else _("none lost"))]
     return rows + [(_("Note"), note) for note in losses["notes"]]
 

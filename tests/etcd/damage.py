@@ -237,9 +237,9 @@ def old_leaf_zeroed(member, _past):
     overwrite(member / "snap/db", leaves(member)[30] * PAGE, bytes(PAGE))
 
 
-def old_leaf_moved_to_the_end(member, _past):
+def old_leaf_moved_to_the_end(member, _past, number=30):
     """No damage: the same tree, with an old leaf on a new last page, as after many rewrites."""
-    path, leaf = member / "snap/db", leaves(member)[30]
+    path, leaf = member / "snap/db", leaves(member)[number]
     content, end = path.read_bytes(), facts_of(path).size // PAGE
     overwrite(path, end * PAGE, struct.pack("<Q", end) + content[leaf * PAGE + 8 : (leaf + 1) * PAGE])
     for page in (page * PAGE for page, is_leaf in key_pages(path) if not is_leaf):

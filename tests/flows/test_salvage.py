@@ -37,6 +37,7 @@ from fleetrecover.lab.damage import tear_database, tear_wal
 from fleetrecover.model import Fleet, Host
 from fleetrecover.planning.methods.reseed_preflight import ReseedSpec
 from fleetrecover.records.redact import Redactor, redacted, texts
+from fleetrecover.report.losses import prompt_rows
 from fleetrecover.steps import AssemblePair
 from fleetrecover.survey.collect import _read_evidence
 from fleetrecover.survey.reader import NodeReader, ReadCache
@@ -241,6 +242,26 @@ def differences(before, after):
     }
 
 
+@pytest.mark.parametrize("leaves", [(30, 31, 32, -40), (30,)])
+def test_the_loss_of_a_truncated_database_is_called_unknown(pasts, hosts, leaves):
+    """The WAL cannot name the keys that were written before it begins."""
+    past = pasts()
+    member = hosts.add(past)
+    size = damage.facts_of(member / "snap/db").size
+    for number in leaves:
+        damage.old_leaf_moved_to_the_end(member, past, number)
+    os.truncate(member / "snap/db", size)
+    offered = hosts.examine().check.last_resort
+    node = hosts.examine(accept_damage=True)
+    lost = differences(past.state[1], hosts.served(node, USUAL)[1])
+    assert set(node.check.lost_keys) < lost
+    choice = Choice("n1", "", ProofKind.BEST, 1, 1, 1, (), ("n1",))
+    rows = prompt_rows(losses_of_choice(hosts.survey, hosts.transport, choice, None))
+    assert "the number of affected keys is unknown" in offered
+    assert rows[0][1].startswith("unknown: ")
+    assert all(text.startswith("at least ") for _, text in rows[1:])
+
+
 def late_leaf_zeroed(member, _past):
     damage.overwrite(member / "snap/db", damage.leaves(member)[-40] * damage.PAGE, bytes(damage.PAGE))
 
@@ -254,7 +275,7 @@ def test_the_keys_that_are_lost_are_named_first(pasts, hosts, faults):
     told = hosts.examine().check.last_resort
     node = hosts.examine(accept_damage=True)
     lost = differences(past.state[1], hosts.served(node, USUAL)[1])
-    assert lost and set(node.check.lost_keys) == lost and f"the WAL names {len(lost)} affected key" in told
+    assert lost and set(node.check.lost_keys) == lost and f"the WAL names {len(lost)} of them" in told
     choice = Choice("n1", "", ProofKind.BEST, 1, 1, 1, (), ("n1",))
     listed = losses_of_choice(hosts.survey, hosts.transport, choice, None)
     assert {(name, group.effect) for group, names in listed.names.items() for name in names} == lost
