@@ -104,7 +104,7 @@ def wanted_urls(survey: Survey, node: NodeFacts) -> tuple[str, ...]:
 def are_temporary_urls(peer_urls: Sequence[str]) -> bool:
     """Return whether these are the temporary URLs of an interrupted swap.
 
-    >>> on_a_detour(("https://10.0.0.1:02380",)), are_temporary_urls(("https://10.0.0.1:2380",))
+    >>> are_temporary_urls(("https://10.0.0.1:02380",)), are_temporary_urls(("https://10.0.0.1:2380",))
     (True, False)
     """
     return any(url.rpartition(":")[2].startswith("0") for url in peer_urls)
@@ -113,7 +113,7 @@ def are_temporary_urls(peer_urls: Sequence[str]) -> bool:
 def temporary_url(url: str) -> str:
     """Return another spelling of the same address. etcd treats it as a different URL, and peers can still connect.
 
-    >>> detour("https://10.0.0.1:2380"), temporary_url("https://[fd00::1]:2380")
+    >>> temporary_url("https://10.0.0.1:2380"), temporary_url("https://[fd00::1]:2380")
     ('https://10.0.0.1:02380', 'https://[fd00::1]:02380')
     """
     scheme, _, rest = url.partition("://")

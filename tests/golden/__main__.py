@@ -5,7 +5,6 @@ from __future__ import annotations
 import argparse
 import sys
 
-from tests.etcd import outcomes
 from tests.golden.answers import answers_text
 from tests.golden.commands import MADE, module_text
 from tests.golden.scenes import names, scene
@@ -32,7 +31,6 @@ def main() -> int:
     for name, shot in SHOTS.items():
         (TEXTS / f"{name}.term").write_text(shot_text(shot))
     KEPT.write_text(all_of_them())
-    outcomes.KEPT.write_text(outcomes.all_of_them())
     size = sum(each.stat().st_size for each in TEXTS.iterdir())
     print(f"{len(list(TEXTS.iterdir()))} files, {size / 1000:.0f} kB, in {TEXTS}")
     return 0

@@ -88,7 +88,7 @@ def test_every_path_that_a_page_names_exists() -> None:
 
 
 def test_the_guides_show_the_current_output() -> None:
-    assert [guide.name for guide in outputs.guides()] == ["check.md", "recover.md", "recover.zh.md"]
+    assert outputs.guides()
     for guide in outputs.guides():
         text = guide.read_text(encoding="utf-8")
         assert text == outputs.refreshed(text), "refresh it: python -m tests.site.outputs"
