@@ -2,14 +2,21 @@
 
 Values have 2 to 8 kB and compress to about a quarter. A fifth of the writes are updates, and the first nine tenths of the history
 are compacted. The last WAL_TAIL megabytes are single writes after the newest `.snap` file, so a start replays them.
+
+A cluster with etcd's default `--snapshot-count` has a longer WAL, which `churn` writes in place of that tail. Its mix is our
+estimate of Kubernetes' writes: 70% Leases of 500 bytes, 20% Events of 700 and 10% Pods of 8,000, an eighth of each random.
 """
 
 from __future__ import annotations
 
+import base64
+import json
 import os
 import random
+import shutil
 import subprocess
-from collections.abc import Callable, Iterator
+import time
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
@@ -18,6 +25,7 @@ from pathlib import Path
 from fleetrecover.lab import Lab, rke
 from fleetrecover.lab.client import encode
 from fleetrecover.lab.damage import tear_database
+from tests.etcd.writers import bytes_field, lease
 
 KINDS = ("pods", "configmaps", "secrets", "replicasets", "deployments")
 FIELDS = '{"f:metadata":{"f:labels":{"f:app":{}}},"f:spec":{"f:containers":{"k:name":{"f:image":{},"f:ports":{}}}}}'
@@ -26,6 +34,7 @@ MEAN = 5000
 ON_DISK = 1.45
 """Bytes of database for each byte of value: bbolt rounds every leaf up to whole pages."""
 WAL_TAIL = 50
+COMPACT_EVERY = 10_000
 QUOTA = "--quota-backend-bytes=8589934592"
 MEMBER = "/var/lib/etcd/member"
 
@@ -69,10 +78,39 @@ def write(lab: Lab, numbers: range, batch: int, threads: int) -> int:
         return max(pool.map(work, range(threads)))
 
 
-def fill(lab: Lab, version: str, megabytes: int) -> None:
-    """Start a new cluster and grow its database to about that size."""
+def _update(number: int) -> dict[str, object]:
+    """Return a transaction with one comparison and one put, as the API server sends them."""
+    dice = random.Random(number)
+    [(kind, mean)] = dice.choices([("leases", 500), ("events", 700), ("pods", 8000)], [7, 2, 1])
+    size = dice.randrange(mean * 9 // 10, mean * 11 // 10)
+    value = (dice.randbytes(size // 8) + FIELDS.encode() * 100)[:size]
+    if kind == "leases":
+        value = lease(int(time.time())) + bytes_field(3, value)
+    key = encode(f"/registry/{kind}/busy/object-{dice.randrange(200)}")
+    return {
+        "compare": [{"key": key, "target": "MOD", "result": "LESS", "mod_revision": 1 << 40}],
+        "success": [{"request_put": {"key": key, "value": base64.b64encode(value).decode()}}],
+    }
+
+
+def churn(lab: Lab, entries: int, threads: int = 8) -> None:
+    """Write that many single transactions, and compact the history from time to time."""
+
+    def work(lane: int) -> None:
+        with closing(lab.client(timeout=120).connect(lab.hosts[0].name)) as connection:
+            for number in range(lane, entries, threads):
+                answer = connection.request("POST", "/v3/kv/txn", _update(number))
+                if number % COMPACT_EVERY == 0:
+                    connection.request("POST", "/v3/kv/compaction", {"revision": answer["header"]["revision"]})
+
+    with ThreadPoolExecutor(threads) as pool:
+        list(pool.map(work, range(threads)))
+
+
+def fill(lab: Lab, version: str, megabytes: int, entries: int = 0) -> None:
+    """Start a new cluster and grow its database to about that size. `entries` follow its last `.snap` file."""
     count = int(megabytes * 1e6 / ON_DISK / MEAN)
-    tail = min(count // 2, int(WAL_TAIL * 1e6 / MEAN))
+    tail = 0 if entries else min(count // 2, int(WAL_TAIL * 1e6 / MEAN))
     compacted = min(count * 9 // 10, count - tail)
     with etcd_flags("--snapshot-count=5"):
         lab.reset_etcd(version)
@@ -84,11 +122,12 @@ def fill(lab: Lab, version: str, megabytes: int) -> None:
         lab.upgrade_etcd(host.name, version)  # the same version, without --snapshot-count
     lab.wait_healthy(timeout=300)
     write(lab, range(count - tail, count), 1, 8)
+    churn(lab, entries)
 
 
 @dataclass
 class Dataset:
-    """Gives every round the same outage. `lose` kills the filled cluster once, and its survivor's files are kept in `store`.
+    """Gives every round the same outage. `lose` kills the filled cluster once, and its members' files are kept in `store`.
 
     With `torn`, the survivor's last transaction is destroyed too.
     """
@@ -97,20 +136,35 @@ class Dataset:
     store: Path
     lose: Callable[[Lab], Outage]
     torn: bool = False
-    outage: Outage | None = None
+    entries: int = 0
 
     def __call__(self, lab: Lab, version: str) -> Outage:
-        if self.outage is None:
-            fill(lab, version, self.megabytes)
-            self.outage = self.lose(lab)
-            subprocess.run(["cp", "-a", lab.host(self.outage[1]).path(MEMBER), self.store], check=True)
+        acknowledged, survivor = json.loads((self.build(lab, version) / "outage.json").read_text())
+        self.put_back(lab, version, [survivor])
+        if self.torn:
+            tear_database(lab.host(survivor).path(MEMBER))
+        os.sync()
+        return acknowledged, survivor
+
+    def build(self, lab: Lab, version: str) -> Path:
+        """Write the data unless the store has it, and return its directory. The data names the hosts' addresses."""
+        kept = self.store / f"{version}-{self.megabytes}-{self.entries}-{lab.hosts[-1].address}"
+        if not (kept / "outage.json").exists():
+            fill(lab, version, self.megabytes, self.entries)
+            outage = self.lose(lab)
+            shutil.rmtree(kept, ignore_errors=True)
+            kept.mkdir(parents=True)
+            for host in lab.hosts:
+                subprocess.run(["cp", "-a", lab.host(host.name).path(MEMBER), kept / host.name], check=True)
+            (kept / "outage.json").write_text(json.dumps(outage))
+        return kept
+
+    def put_back(self, lab: Lab, version: str, names: Sequence[str]) -> None:
+        """Leave every etcd killed, with its data on these hosts and none on the others."""
+        kept = self.build(lab, version)
         lab.reset_etcd(version)
         for host in lab.hosts:
             lab.shell(host.name, "docker kill etcd")
             lab.wipe(host.name)
-        member = lab.host(self.outage[1]).path(MEMBER)
-        subprocess.run(["cp", "-a", self.store, member], check=True)
-        if self.torn:
-            tear_database(member)
-        os.sync()
-        return self.outage
+        for name in names:
+            subprocess.run(["cp", "-a", kept / name, lab.host(name).path(MEMBER)], check=True)

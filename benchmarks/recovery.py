@@ -2,6 +2,7 @@
 
     python -m benchmarks.recovery [--nodes 3 5] [--etcd 3.4.23 3.5.16] [--rtt 0 50] [--rounds 5]
                                   [--only auto runbook …] [--killed] [--data 100 1000] [--mbit 20] [--torn]
+                                  [--entries 60000] [--healthy] [--store DIRECTORY]
 
 | | |
 |-|-|
@@ -17,8 +18,11 @@ later stall. *Whole* is the time until the command exits, and *first change* unt
 contenders take turns. The table has medians, and ratios to the runbook. Memory is the peak of the command's own process.
 
 `--data` gives database sizes in megabytes (see dataset.py) and implies `--killed`. `--torn` also destroys the survivor's last
-transaction, which only fleetrecover repairs. `--rtt` (milliseconds) and `--mbit` put a proxy in front of every sshd; if `remote`
-takes part, they apply to it alone. Each combination of `--nodes`, `--etcd`, `--rtt` and `--data` has its own table.
+transaction, which only fleetrecover repairs. `--entries` is the length of the WAL since the last snapshot. `--store` keeps the
+data for the next run. All SSH goes through one link on loopback, which counts the bytes. `--rtt` (milliseconds) and `--mbit` slow
+it down; if `remote` takes part, they apply to it alone. Each combination of `--nodes`, `--etcd`, `--rtt` and `--data` has a table.
+
+`--healthy` breaks nothing. It times `diagnose` and `check` on an empty cluster and on one with `--data`, while a client writes.
 """
 
 from __future__ import annotations
@@ -33,10 +37,10 @@ import sys
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, suppress
-from dataclasses import dataclass
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import partial
 from itertools import cycle, pairwise, product
@@ -48,11 +52,10 @@ from fleetrecover.lab import Lab
 from fleetrecover.lab import host as lab_host
 from fleetrecover.lab.client import EtcdFailed, encode
 from fleetrecover.lab.drill import leader_of
-from tests.e2e.proxy import Proxy, proxied
+from tests.e2e.proxy import Line, Proxy, proxied
 from tests.e2e.test_networks import inventory
 
 ROOT = Path(__file__).parents[1]
-NAME = f"bench{os.getpid()}"
 
 
 @dataclass(frozen=True)
@@ -68,6 +71,7 @@ class Taken:
     first: float | None = None
     memory: int = 0
     stall: float = 0.0  # the longest time without an acknowledged write, after the first
+    moved: int = 0  # bytes over the link, in both directions
 
     @property
     def downtime(self) -> float:
@@ -179,11 +183,8 @@ def ssh_config(lab: Lab, path: Path, proxies: Mapping[str, Proxy]) -> None:
     (path / "ssh_config").write_text("\n".join([*lines, ""]))
 
 
-def lose_most(lab: Lab, *, killed: bool = False) -> Outage:
-    """Cut the power while eight clients write, and empty a majority's disks; the leader's stays. What was acknowledged.
-
-    With `killed` only the containers end, all at once.
-    """
+def kill_all(lab: Lab, *, killed: bool = True) -> Outage:
+    """Kill every container at once while eight clients write, or else cut the power. The leader is to survive."""
     leader = leader_of(lab)
     with lab.client().writer(prefix="/bench/", threads=8) as writer:
         writer.wait_for(2000)
@@ -195,6 +196,12 @@ def lose_most(lab: Lab, *, killed: bool = False) -> Outage:
         acknowledged = writer.stop()
     if not killed:
         lab.power_on(*(host.name for host in lab.hosts))
+    return acknowledged, leader
+
+
+def lose_most(lab: Lab, *, killed: bool = False) -> Outage:
+    """Stop the cluster with `kill_all`, and empty a majority's disks."""
+    acknowledged, leader = kill_all(lab, killed=killed)
     for name in [host.name for host in lab.hosts if host.name != leader][-(len(lab.hosts) // 2 + 1) :]:
         lab.wipe(name)
     return acknowledged, leader
@@ -258,36 +265,89 @@ def once(lab: Lab, contender: Callable[[Scene], None], directory: Path, version:
     return Taken(found[0][0], whole, lost, first_change(scene.state, at), scene.memory, found[0][1])
 
 
+@contextmanager
+def linked(lab: Lab, rtt: float, mbit: float) -> Iterator[tuple[Path, Callable[[], int]]]:
+    """Put all hosts behind one link. Yields the directory of a Scene, and a function that returns the bytes so far."""
+    up, down = Line(mbit * 125_000), Line(mbit * 125_000)
+    with (
+        tempfile.TemporaryDirectory(prefix="bench-") as directory,
+        proxied(*((host.address, 22) for host in lab.hosts), delay=rtt / 2000, lines=(up, down)) as made,
+    ):
+        proxies = {host.name: proxy for host, proxy in zip(lab.hosts, made, strict=True)}
+        inventory(lab, Path(directory), {}, proxies)
+        ssh_config(lab, Path(directory), proxies)
+        yield Path(directory), lambda: up.moved + down.moved
+
+
 def measure(
     lab: Lab, names: Sequence[str], rounds: int, version: str, rtt: float, lose: Break, mbit: float = 0.0
 ) -> dict[str, list[Taken]]:
     """Let them take turns."""
     taken: dict[str, list[Taken]] = {name: [] for name in names}
-    with tempfile.TemporaryDirectory(prefix="bench-") as directory, ExitStack() as stack:
-        path, proxies = Path(directory), {}
-        if rtt or mbit:
-            made = stack.enter_context(
-                proxied(*((host.address, 22) for host in lab.hosts), delay=rtt / 2000, speed=mbit * 125_000)
-            )
-            proxies = {host.name: proxy for host, proxy in zip(lab.hosts, made, strict=True)}
-        for number in range(rounds):
-            for name in names:
-                through = proxies if name == "remote" or "remote" not in names else {}
-                inventory(lab, path, {}, through)
-                ssh_config(lab, path, through)
-                taken[name].append(once(lab, CONTENDERS[name], path, version, lose))
-                last = taken[name][-1]
-                told = f"writable {last.writable:.1f}, downtime {last.downtime:.1f}, whole {last.whole:.1f}"
-                print(f"{number + 1} {name}: {told}", file=sys.stderr)
+    for number, name in product(range(rounds), names):
+        link = (rtt, mbit) if name == "remote" or "remote" not in names else (0.0, 0.0)
+        with linked(lab, *link) as (path, moved):
+            last = once(lab, CONTENDERS[name], path, version, lose)
+            taken[name].append(replace(last, moved=moved()))
+        told = f"writable {last.writable:.1f}, downtime {last.downtime:.1f}, whole {last.whole:.1f}"
+        print(f"{number + 1} {name}: {told}", file=sys.stderr)
     return taken
+
+
+def observe(lab: Lab, command: str, rtt: float, mbit: float) -> Taken:
+    """Run `diagnose` or `check` on the healthy cluster, while a client writes."""
+    ended = threading.Event()
+    with linked(lab, rtt, mbit) as (path, moved), ThreadPoolExecutor() as pool:
+        scene, begun = Scene(lab, "", path), time.monotonic()
+        pool.submit(keep_writing, lab, begun, ended)
+        try:
+            scene.run(sys.executable, "-m", "fleetrecover", command, "--inventory", str(path / "hosts.toml"))
+            return Taken(0.0, time.monotonic() - begun, 0, memory=scene.memory, moved=moved())
+        finally:
+            ended.set()
+
+
+def measure_healthy(
+    lab: Lab, data: Dataset, rounds: int, version: str, rtt: float, mbit: float
+) -> dict[str, list[Taken]]:
+    """Time the commands that only read, on an empty cluster and then on the one with data."""
+    taken: dict[str, list[Taken]] = {}
+
+    def observe_all(cluster: str) -> None:
+        save = [sys.executable, "-m", "fleetrecover", "snapshot", "save", "--inventory", str(lab.inventory)]
+        Scene(lab, "", lab.directory).run(*save)  # `check` fails without a snapshot
+        os.sync()
+        for command in ("diagnose", "check"):
+            taken[f"{command}, {cluster}"] = [observe(lab, command, rtt, mbit) for _ in range(rounds)]
+
+    lab.reset_etcd(version)
+    observe_all("empty")
+    data.put_back(lab, version, [host.name for host in lab.hosts])
+    for host in lab.hosts:
+        lab.shell(host.name, "docker start etcd")
+    lab.wait_healthy(timeout=300)
+    observe_all("with data")
+    return taken
+
+
+def healthy_table(title: str, taken: Mapping[str, Sequence[Taken]]) -> str:
+    """Medians in seconds, and their ratios to the same command on the empty cluster."""
+    lines = [f"**{title}**", "", "| command, cluster | whole | as a ratio | link, MB | memory, MB |", "|-|-|-|-|-|"]
+    for name, every in sorted(taken.items()):
+        whole = median(each.whole for each in every)
+        empty = median(each.whole for each in taken[name.replace("with data", "empty")])
+        moved, memory = max(each.moved for each in every), max(each.memory for each in every)
+        lines.append(f"| {name} | {whole:.1f} | {whole / empty:.2f} | {moved / 1e6:.2f} | {memory / 1e6:.0f} |")
+    return "\n".join([*lines, ""])
 
 
 def table(title: str, taken: Mapping[str, Sequence[Taken]]) -> str:
     """Medians in seconds, with the ranges, and each one's ratios to the runbook, or else to the first contender."""
     peer = taken.get("runbook") or next(iter(taken.values()))
     base, down = median(each.whole for each in peer), median(each.downtime for each in peer)
-    heads = "| | first change | first write | downtime | as a ratio | whole (range) | as a ratio | MB | writes lost |"
-    lines = [f"**{title}**", "", heads, "|-|-|-|-|-|-|-|-|-|"]
+    heads = "| contender | first change | first write | downtime | as a ratio | whole (range) | as a ratio |"
+    heads += " link, MB | memory, MB | writes lost |"
+    lines = [f"**{title}**", "", heads, "|-|-|-|-|-|-|-|-|-|-|"]
     for name, every in taken.items():
         whole, downtime = [each.whole for each in every], median(each.downtime for each in every)
         writable, middle = median(each.writable for each in every), median(whole)
@@ -295,9 +355,12 @@ def table(title: str, taken: Mapping[str, Sequence[Taken]]) -> str:
         first = f"{median(begun):.2f}" if begun else "–"
         spread = f"{middle:.1f} ({min(whole):.1f} to {max(whole):.1f})"
         memory = f"{max(each.memory for each in every) / 1e6:.0f}" if begun else "–"
+        moved = max(each.moved for each in every) / 1e6
         lost = sum(each.lost for each in every)
         outage = f"{writable:.1f} | {downtime:.1f} | {downtime / down:.2f}"
-        lines.append(f"| {name} | {first} | {outage} | {spread} | {middle / base:.2f} | {memory} | {lost} |")
+        lines.append(
+            f"| {name} | {first} | {outage} | {spread} | {middle / base:.2f} | {moved:.1f} | {memory} | {lost} |"
+        )
     return "\n".join([*lines, ""])
 
 
@@ -308,32 +371,42 @@ def main() -> None:
     parser.add_argument("--nodes", type=int, nargs="+", default=[3])
     parser.add_argument("--etcd", nargs="+", default=["3.4.23"])
     parser.add_argument("--rtt", type=float, nargs="+", default=[0.0], help="milliseconds")
-    parser.add_argument("--mbit", type=float, default=0.0, help="how narrow each connection to a host is")
+    parser.add_argument("--mbit", type=float, default=0.0, help="the speed of the link to the hosts")
     parser.add_argument("--data", type=int, nargs="+", default=[0], help="megabytes")
+    parser.add_argument("--entries", type=int, default=0, help="with --data: WAL entries since the last snapshot")
+    parser.add_argument("--healthy", action="store_true", help="with --data: time diagnose and check instead")
+    parser.add_argument("--store", type=Path, help="with --data: where the data is kept between runs")
     parser.add_argument("--torn", action="store_true", help="with --data: the survivor's database is damaged too")
     parser.add_argument("--killed", action="store_true", help="the containers are killed, and the hosts stay up")
     parser.add_argument("--only", nargs="+", choices=list(CONTENDERS), default=["auto", "runbook"])
     parser.add_argument("--json", action="store_true")
     given = parser.parse_args()
+    if (given.healthy or given.entries) and 0 in given.data:
+        parser.error("--healthy and --entries need --data")
     documents = []
+    lab_name = "bench" if given.store else f"bench{os.getpid()}"  # the name decides the hosts' addresses
     lab_host.DISK_BYTES = max(lab_host.DISK_BYTES, 8_000_000 * max(given.data))
     for nodes in given.nodes:
-        lab = Lab.up(NAME, nodes=nodes, etcd=given.etcd[0])
+        lab = Lab.up(lab_name, nodes=nodes, etcd=given.etcd[0])
         try:
             for version, rtt, data in product(given.etcd, given.rtt, given.data):
                 with tempfile.TemporaryDirectory(prefix="bench-", dir="/var/tmp") as store, etcd_flags(QUOTA):
-                    lose: Break = partial(small_outage, killed=given.killed)
-                    if data:
-                        lose = Dataset(data, Path(store, "member"), partial(lose_most, killed=True), given.torn)
-                    taken = measure(lab, given.only, given.rounds, version, rtt, lose, given.mbit)
+                    dataset = Dataset(data, given.store or Path(store), kill_all, given.torn, given.entries)
+                    lose: Break = dataset if data else partial(small_outage, killed=given.killed)
+                    if given.healthy:
+                        taken = measure_healthy(lab, dataset, given.rounds, version, rtt, given.mbit)
+                    else:
+                        taken = measure(lab, given.only, given.rounds, version, rtt, lose, given.mbit)
                 size = f", {data} MB" if data else ", killed" if given.killed else ""
+                size += f", {given.entries:,} entries" if given.entries else ""
                 size += ", torn" if given.torn else ""
                 size += f", {given.mbit:g} Mbit/s" if given.mbit else ""
                 title = f"{nodes} members, etcd {version}{size}, {rtt:g} ms of round trip, {given.rounds} rounds"
                 every = {name: [vars(each) for each in all_of] for name, all_of in taken.items()}
                 documents.append({"nodes": nodes, "etcd": version, "rtt": rtt, "data": data, "taken": every})
                 if not given.json:
-                    print(table(title, taken), flush=True)
+                    render = healthy_table if given.healthy else table
+                    print(render(title, taken), flush=True)
         finally:
             lab.down()
     if given.json:

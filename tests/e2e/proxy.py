@@ -15,22 +15,41 @@ _UNDER_WAY = 4096
 """Pieces that a delaying connection holds at most: 64 MB."""
 
 
+class Line:
+    """One direction of a link that connections share. It carries `speed` bytes a second, or any number if that is 0."""
+
+    def __init__(self, speed: float = 0.0) -> None:
+        self.speed = speed
+        self.moved = 0
+        self._free_at = 0.0
+        self._lock = threading.Lock()
+
+    def carry(self, size: int) -> float:
+        """Queue that many bytes, and return the time at which the last of them has left."""
+        with self._lock:
+            self.moved += size
+            self._free_at = max(self._free_at, time.monotonic())
+            if self.speed:
+                self._free_at += size / self.speed
+            return self._free_at
+
+
 class Proxy:
     """Stands in front of one TCP service, on an address of loopback.
 
     `delay`: seconds that each direction takes. `limit`: bytes, both directions together, after which a connection is
     reset, as one is by a failing network: an amount and not a time, so that a slow machine sees the same. `mute`: new
-    connections are accepted and nothing is ever said. `dropped` counts the connections that were reset. `speed`: bytes a
-    second of each connection, where it is narrow.
+    connections are accepted and nothing is ever said. `dropped` counts the connections that were reset. `lines`: the link
+    to the service and back, which several proxies may share.
     """
 
     def __init__(
-        self, address: str, port: int, *, delay: float = 0.0, limit: int | None = None, speed: float = 0.0
+        self, address: str, port: int, *, delay: float = 0.0, limit: int | None = None, lines: tuple[Line, ...] = ()
     ) -> None:
         self.target = (address, port)
         self.delay = delay
         self.limit = limit
-        self.speed = speed
+        self.lines = lines or (Line(), Line())
         self.mute = False
         self.dropped = 0
         self._listener = socket.create_server(("127.0.0.1", 0), backlog=100)
@@ -93,21 +112,23 @@ class _Pair:
         self.server.settimeout(None)
         for end in (self.client, self.server):
             end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        for source, sink in ((self.client, self.server), (self.server, self.client)):
-            threading.Thread(target=self._pump, args=(source, sink), daemon=True).start()
+        up, down = self.proxy.lines
+        for direction in ((self.client, self.server, up), (self.server, self.client, down)):
+            threading.Thread(target=self._pump, args=direction, daemon=True).start()
 
-    def _pump(self, source: socket.socket, sink: socket.socket) -> None:
-        if self.proxy.delay:
-            self._pump_late(source, sink)
+    def _pump(self, source: socket.socket, sink: socket.socket, line: Line) -> None:
+        if self.proxy.delay or line.speed:
+            self._pump_late(source, sink, line)
             return
         with suppress(OSError):
             while data := source.recv(_CHUNK):
+                line.carry(len(data))
                 self.open.wait()
                 if not self._pass(data, sink):
                     return
             sink.shutdown(socket.SHUT_WR)
 
-    def _pump_late(self, source: socket.socket, sink: socket.socket) -> None:
+    def _pump_late(self, source: socket.socket, sink: socket.socket, line: Line) -> None:
         """Each piece arrives `delay` after it was sent, however many are on their way: a long line is no narrow one."""
         under_way: queue.Queue[tuple[float, bytes]] = queue.Queue(_UNDER_WAY)
 
@@ -128,7 +149,7 @@ class _Pair:
                 data = source.recv(_CHUNK)
             except OSError:
                 data = b""
-            under_way.put((time.monotonic(), data))
+            under_way.put((line.carry(len(data)), data))
 
     def _pass(self, data: bytes, sink: socket.socket) -> bool:
         """Give it on; False where the connection has had its share, and is reset."""
@@ -136,8 +157,6 @@ class _Pair:
         if self.proxy.limit is not None and self.moved > self.proxy.limit:
             self.proxy.dropped += self.reset()
             return False
-        if self.proxy.speed:
-            time.sleep(len(data) / self.proxy.speed)
         sink.sendall(data)
         return True
 
