@@ -20,7 +20,7 @@ contenders take turns. The table has medians, and ratios to the runbook. Memory 
 `--data` gives database sizes in megabytes (see dataset.py) and implies `--killed`. `--torn` also destroys the survivor's last
 transaction, which only fleetrecover repairs. `--entries` is the length of the WAL since the last snapshot. `--store` keeps the
 data for the next run. All SSH goes through one link on loopback, which counts the bytes. `--rtt` (milliseconds) and `--mbit` slow
-it down; if `remote` takes part, they apply to it alone. Each combination of `--nodes`, `--etcd`, `--rtt` and `--data` has a table.
+it down; if `remote` takes part, they apply to it alone. Each mix of `--nodes`, `--etcd`, `--rtt` and `--data` has a table.
 
 `--healthy` breaks nothing. It times `diagnose` and `check` on an empty cluster and on one with `--data`, while a client writes.
 """

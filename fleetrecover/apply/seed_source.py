@@ -223,4 +223,4 @@ def _begins(place: str, log: Log) -> Probe[tuple[Any, ...]]:
 def first_of(log: Log, member: str) -> tuple[Probe[bytes], ...]:
     """Return the first probes that reading this log from the directory `member` needs, for prefetching."""
     names = [posixpath.join("wal", log.segments[0]), *([f"snap/{log.snap_name}"] if log.snap_name else [])]
-    return tuple(probes.wal_file(posixpath.join(member, name)) for name in names)
+    return tuple(probes.wal_outline(posixpath.join(member, name)) for name in names)

@@ -8,8 +8,11 @@ from __future__ import annotations
 
 import posixpath
 import re
+import struct
+import zlib
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from io import BytesIO
 from typing import Any
 
 from fleetrecover import bounds, limits
@@ -21,6 +24,8 @@ from fleetrecover.commands.inspect import inspected, is_up, restart_policy
 from fleetrecover.commands.shell import function, node_script, quote
 from fleetrecover.commands.space import FREE_KIB, free_kib
 from fleetrecover.errors import FormatError
+from fleetrecover.etcd import outline
+from fleetrecover.etcd.clock import LEASES
 from fleetrecover.facts import RESEED, RESET, DataDir, Lease, Proof, Restored, RunDir, RunManifest, WorkDir
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
@@ -416,7 +421,41 @@ def wal_file(path: str, skip: int = 0) -> Probe[bytes]:
     return Probe(command, lambda r: _unpack(path, r, skip))
 
 
+def wal_outline(path: str, skip: int = 0) -> Probe[bytes]:
+    """Like `wal_file`, for `wal.read_log` only: the node verifies a segment's checksums and keeps its clients' values.
+
+    The node sends the part that it could not verify as it is. Without gzip and a 64-bit perl, that is all of it.
+    """
+    whole = wal_file(path, skip)
+    if not path.endswith(".wal"):
+        return whole
+    leases = f"{LEASES.decode()} {outline.LEASE_WITHIN} {outline.COMMITTED_LEASES} {outline.MAX_LEASES}"
+    scan = f"LC_ALL=C perl -e {quote(node_script('wal-outline.pl'))} -- {quote(path)} {skip} {leases}"
+    script = node_script("wal-outline.sh", f=path, skip=skip, FR_ZEROS=bounds.ZEROS) + node_script("wal-file.sh")
+
+    def parse(result: Result) -> bytes:
+        outlined = re.search(rb"^outlined (\d{1,10})$", result.stderr, re.MULTILINE)
+        if outlined is None:
+            return whole.parse(result)
+        reached, stream = int(outlined[1]), zlib.decompressobj(wbits=31)
+        items = stream.decompress(result.stdout, bounds.SEGMENT)
+        if not stream.eof:
+            raise FormatError(_("truncated gzip data"), source=path)
+        rest = replace(result, stdout=stream.unused_data)
+        if reached == skip:
+            return whole.parse(rest)
+        return outline.read_outline(items, *_received(path, rest, reached), path)
+
+    return Probe(replace(whole.command, script=function("outline", scan) + script), parse)
+
+
 def _unpack(path: str, result: Result, skip: int) -> bytes:
+    skipped, body = _received(path, result, skip)
+    return bytes(skipped) + body if skipped else body
+
+
+def _received(path: str, result: Result, skip: int) -> tuple[int, bytes]:
+    """Return the offset from which the node sent a file, and the content from there."""
     # The sizes come last on stderr, because cutting them off the content would copy it.
     header, body = result.stderr.rstrip().rpartition(b"\n")[2], result.stdout
     try:
@@ -431,7 +470,7 @@ def _unpack(path: str, result: Result, skip: int) -> bytes:
         body = unzipped(body, end - skip, path)
     if len(body) != end - skip:
         raise FormatError(_("received {count} bytes, expected {end}", count=len(body), end=end - skip), source=path)
-    return bytes(skip) + body if skip else body
+    return skip, body
 
 
 def ranges(path: str, wanted: Sequence[tuple[int, int]]) -> Probe[list[bytes]]:
@@ -457,6 +496,31 @@ def ranges(path: str, wanted: Sequence[tuple[int, int]]) -> Probe[list[bytes]]:
     # Allow for hexadecimal, and for gzip's overhead on incompressible data.
     most = bounds.MIB + sum(2 * (size + size // 1000 + 64) for __, size in wanted)
     return Probe(Command("ranges", f"[ -r {quote(path)} ] || exit 1\n{lines}", timeout=limits.PAGES, most=most), parse)
+
+
+_READ_AHEAD = 256 * 1024
+_RANGE = struct.Struct("<QII")
+
+
+def database_pages(path: str, wanted: Sequence[tuple[int, int]]) -> Probe[dict[tuple[int, int], bytes]]:
+    """Read (offset, size) ranges of a database. If the first is at offset 0, the node adds the pages with the database's facts.
+
+    That saves a round trip for each level of the tree. The result is empty if the node has no 64-bit perl.
+    """
+    numbers = " ".join(f"{offset} {size}" for offset, size in wanted)
+    perl = f"LC_ALL=C perl -e {quote(node_script('database-pages.pl'))} -- {quote(path)} {_READ_AHEAD} {numbers}"
+    most = bounds.MIB + sum(size + size // 1000 + _RANGE.size for __, size in wanted)
+
+    def parse(result: Result) -> dict[tuple[int, int], bytes]:
+        stream, found = BytesIO(unzipped(result.stdout, most, path)), {}
+        while head := stream.read(_RANGE.size):
+            offset, size, sent = _RANGE.unpack(head)
+            found[offset, size] = stream.read(sent)
+            if len(found[offset, size]) != sent:
+                return {}  # perl was killed, and a short range would look like the end of the file
+        return found
+
+    return Probe(Command("ranges", f"{perl} 2>/dev/null | gzip -1 -c\n", timeout=limits.PAGES, most=most), parse)
 
 
 def files_of_member(wal: str) -> str:

@@ -56,7 +56,11 @@ def write_varint(value: int) -> bytes:
         return _SHORT[value]
     if value < 0x4000:
         return bytes((value & 0x7F | 0x80, value >> 7))
-    if 1 << 28 <= value < 1 << 32:  # fifteen of sixteen checksums
+    if value < 1 << 21:  # this and the next: the index of each entry in an outline
+        return bytes((value & 0x7F | 0x80, value >> 7 & 0x7F | 0x80, value >> 14))
+    if value < 1 << 28:
+        return bytes((value & 0x7F | 0x80, value >> 7 & 0x7F | 0x80, value >> 14 & 0x7F | 0x80, value >> 21))
+    if value < 1 << 32:  # fifteen of sixteen checksums
         spread = value & 0x7F | (value & 0x3F80) << 1 | (value & 0x1FC000) << 2 | (value & 0xFE00000) << 3
         return (spread | (value & 0xF0000000) << 4 | 0x80808080).to_bytes(5, "little")
     out = bytearray()

@@ -24,7 +24,7 @@ from collections import Counter, deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from copy import deepcopy
 from dataclasses import dataclass, field
-from itertools import pairwise
+from itertools import islice, pairwise
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import protobuf
@@ -91,6 +91,7 @@ from fleetrecover.etcd.membership import (
     configurations,
     removals_behind,
 )
+from fleetrecover.etcd.outline import COMMITTED_LEASES, LEASE_WITHIN, MAX_LEASES, Outline, RecordRun
 from fleetrecover.etcd.protobuf import BYTES, VARINT, write_varint
 from fleetrecover.language import _
 
@@ -126,7 +127,6 @@ MAX_SNAPSHOTS = 100_000
 MAX_INDEX = (1 << 63) - 1
 
 _LONG = 4 << 20  # bytes of records from which a log gets a bookmark
-_LEASE_ENTRIES = 4096  # kept while reading; more than a leader accepts without committing them
 
 
 _NAME = re.compile(r"([0-9a-f]{16})-([0-9a-f]{16})\.wal")
@@ -346,7 +346,7 @@ class _Stretch:
     kinds: bytearray = field(default_factory=bytearray)
     runs: list[tuple[int, int]] = field(default_factory=list)
     changes: list[Change] = field(default_factory=list)
-    leases: deque[tuple[int, bytes]] = field(default_factory=lambda: deque(maxlen=_LEASE_ENTRIES))
+    leases: deque[tuple[int, bytes]] = field(default_factory=lambda: deque(maxlen=MAX_LEASES))
 
     @property
     def next(self) -> int:
@@ -367,7 +367,7 @@ class _Stretch:
     def renewed(self, commit: int) -> float | None:
         """Return the time of the last committed Lease renewals. A leader that is cut off logs more, but commits none."""
         found = (renewal_in(payload) for index, payload in reversed(self.leases) if index <= commit)
-        return last_certain_time(filter(None, found))
+        return last_certain_time(filter(None, islice(found, COMMITTED_LEASES)))
 
     def term_at(self, index: int) -> int:
         return self.runs[bisect_right(self.runs, index, key=lambda run: run[1]) - 1][0]
@@ -455,7 +455,12 @@ class _Reader:
         previous = offset - len(self.last_record) if offset else 0
         unpack, checksum = FRAME.unpack_from, rolling()
         torn: Torn | None = None
+        runs: Mapping[int, RecordRun] = data.runs if isinstance(data, Outline) else {}
         while offset + 8 <= size:
+            if offset in runs:
+                crc = self._run(name, runs[offset], crc)
+                previous = offset = runs[offset].end
+                continue
             (frame,) = unpack(data, offset)
             if frame == 0:
                 break
@@ -498,9 +503,21 @@ class _Reader:
         self.tail = Tail(name, offset, crc)
         self.torn = torn
 
-    def _entry(self, name: str, data: bytes, view: memoryview, start: int, end: int) -> None:
-        """Take an entry record; `data[start:end]` is raftpb.Entry."""
-        kind, term, index, payload, end = parse_entry(name, data, start, end)
+    def _run(self, name: str, run: RecordRun, crc: int) -> int:
+        """Take records whose checksums their host has verified, and return the checksum after them."""
+        first = run.entry_head + write_varint(run.first)
+        term = parse_entry(name, first, 0, len(first))[1]
+        digests, state, crc = run.unroll(crc)
+        stretch = self._stretch_for(name, run.start, term, run.first)
+        stretch.digests.extend(digests)
+        stretch.kinds.extend(run.entry_kinds)
+        stretch.leases.extend(run.leases)
+        if state:
+            self.state, self.state_at = state, (name, run.start)
+        return crc
+
+    def _stretch_for(self, name: str, start: int, term: int, index: int) -> _Stretch:
+        """Return the entries that this one follows, after dropping those that it replaces."""
         if not 0 < index <= MAX_INDEX:
             raise FormatError(_("an entry has the index {index}", index=index), source=name, offset=start)
         stretch = self.stretch
@@ -514,12 +531,17 @@ class _Reader:
             else:
                 # A gap, or a rewrite of everything that was read; whether that is legitimate shows at the end.
                 self.stretch = stretch = _Stretch(first=index)
-                digests = stretch.digests
         if not stretch.runs or stretch.runs[-1][0] != term:
             if stretch.runs and term < stretch.runs[-1][0]:
                 raise FormatError(_falling_term(index, term, stretch.runs[-1][0]), source=name, offset=start)
             stretch.runs.append((term, index))
-        digests.append(crc32c(view[payload:end], kind))
+        return stretch
+
+    def _entry(self, name: str, data: bytes, view: memoryview, start: int, end: int) -> None:
+        """Take an entry record; `data[start:end]` is raftpb.Entry."""
+        kind, term, index, payload, end = parse_entry(name, data, start, end)
+        stretch = self._stretch_for(name, start, term, index)
+        stretch.digests.append(crc32c(view[payload:end], kind))
         if kind == ENTRY_NORMAL:
             if payload < end:
                 first = data[payload]
@@ -529,7 +551,7 @@ class _Reader:
                     if change is not None:
                         self._keep(change, name, payload)
                         asks = PUBLISHED_V2 if asks in ASKED_V2 else asks
-                if data.find(LEASES, payload, payload + 48) >= 0:
+                if data.find(LEASES, payload, payload + LEASE_WITHIN) >= 0:
                     stretch.leases.append((index, data[payload:end]))
                 if first in MAY_READ:
                     asks = read_kind(data[payload : payload + 32]) or asks

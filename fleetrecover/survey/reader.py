@@ -274,9 +274,7 @@ AROUND = (
 )
 """Probes about the etcd from before the run and its environment, which `foretell` drops."""
 HEAD = bounds.MIB
-"""Bytes of a database fetched in the first request. Many databases are no larger, and in the others the relevant pages
-are usually within it, because bbolt writes to the lowest free pages.
-"""
+"""A database of at most so many bytes is fetched whole, in one request."""
 METAS = (0, bbolt.PAGE_SIZES[-1] + 4096)
 
 
@@ -285,9 +283,48 @@ def database_head(path: str) -> Probe[list[bytes]]:
     return probes.ranges(path, [(0, HEAD), METAS])
 
 
+def first_pages(file: probes.WalFile) -> Probe[Any]:
+    """Return the first probe of `read_remote_db`, for prefetching."""
+    if file.size <= HEAD:
+        return database_head(file.path)
+    return probes.database_pages(file.path, next(bbolt.facts_plan()))
+
+
 def remote_pages(reader: NodeReader, path: str) -> bbolt.ReadPages:
-    """Return a function that reads pages of a node's database, with one request per batch."""
-    return lambda wanted: reader.read(probes.ranges(path, wanted))
+    """Return a function that reads pages of a node's database, with at most one request per batch.
+
+    The meta pages are always read anew, and the pages that the node sends with them are used until the next such read.
+    """
+    ahead: dict[tuple[int, int], bytes] = {}
+    has_perl = True
+
+    def read(wanted: Sequence[tuple[int, int]]) -> list[bytes]:
+        nonlocal ahead, has_perl
+        of_metas = bool(wanted) and wanted[0][0] == 0
+        if of_metas:
+            ahead = {}
+        found = _cut_out(ahead, wanted)
+        if found is None and has_perl:
+            sent = reader.read(probes.database_pages(path, wanted))
+            found, has_perl = _cut_out(sent, wanted), bool(sent)
+            if of_metas:
+                ahead = sent
+        return reader.read(probes.ranges(path, wanted)) if found is None else found
+
+    return read
+
+
+def _cut_out(known: Mapping[tuple[int, int], bytes], wanted: Sequence[tuple[int, int]]) -> list[bytes] | None:
+    """Return the wanted (offset, size) ranges; None if one of them is not within a known range."""
+    found = []
+    for offset, size in wanted:
+        for (start, length), data in known.items():
+            if start <= offset and offset + size <= start + length:
+                found.append(data[offset - start : offset - start + size])
+                break
+        else:
+            return None
+    return found
 
 
 def never_written(reader: NodeReader, file: probes.WalFile) -> bool:
@@ -303,9 +340,8 @@ def never_written(reader: NodeReader, file: probes.WalFile) -> bool:
         return False
 
 
-def read_remote_db(reader: NodeReader, file: probes.WalFile) -> bbolt.DbFacts:
-    """Read a database's facts by fetching only the pages that hold them. Raises FormatError."""
-    path, size = file.path, file.size
+def _whole_file(reader: NodeReader, path: str) -> bbolt.ReadPages:
+    """Like `remote_pages`, for a small database: the first attempt of `bbolt.read_facts` takes one request."""
     head, again = reader.read(database_head(path))
     looks, beyond = 0, False
 
@@ -320,13 +356,20 @@ def read_remote_db(reader: NodeReader, file: probes.WalFile) -> bbolt.DbFacts:
         beyond = True
         return reader.read(probes.ranges(path, wanted))
 
+    return pages
+
+
+def read_remote_db(reader: NodeReader, file: probes.WalFile, *, attempts: int = 3) -> bbolt.DbFacts:
+    """Read a database's facts by fetching only the pages that hold them. Raises FormatError."""
+    path, size = file.path, file.size
+    pages = _whole_file(reader, path) if size <= HEAD else remote_pages(reader, path)
     try:
-        return bbolt.read_facts(pages, source=path, size=size)
+        return bbolt.read_facts(pages, source=path, size=size, attempts=attempts)
     except FormatError:
         if reader.read(probes.ranges(path, [(size, 1)])) == [b""]:
             raise
         # A running etcd has grown the file since it was listed, so that size proves nothing.
-        return bbolt.read_facts(remote_pages(reader, path), source=path)
+        return bbolt.read_facts(remote_pages(reader, path), source=path, attempts=attempts)
 
 
 def read_last_writes(

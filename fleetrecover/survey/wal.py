@@ -28,7 +28,7 @@ def first_files(files: Sequence[probes.WalFile], mark: wal.Bookmark | None = Non
         return ()
     needed = (mark.unread(needed, _sizes(by_name)[0]) if mark else None) or needed
     first = ((needed.segments[0], needed.skip), (needed.snap, 0))
-    return tuple(probes.wal_file(by_name[name].path, skip) for name, skip in first if name)
+    return tuple(probes.wal_outline(by_name[name].path, skip) for name, skip in first if name)
 
 
 def received(paths: Iterable[str]) -> tuple[int, ...]:
@@ -53,7 +53,7 @@ def read_remote_log(reader: NodeReader, files: Sequence[probes.WalFile], mark: w
     def content(names: Sequence[str], skip: int = 0) -> Generator[tuple[str, bytes], None, None]:
         """Fetch and yield one file at a time. Only one log is parsed at a time, to bound memory."""
         for name in names:
-            probe = probes.wal_file(by_name[name].path, skip if name == names[0] else 0)
+            probe = probes.wal_outline(by_name[name].path, skip if name == names[0] else 0)
             with _RECEIVING:
                 [result] = reader.batch([probe])
             with _READING:

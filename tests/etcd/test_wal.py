@@ -15,7 +15,8 @@ from fleetrecover.etcd.frames import SECTOR, _claimed_length, frame_record
 from fleetrecover.etcd.log import Broken, HardState, Position, V2Left, compare_logs
 from fleetrecover.etcd.membership import Attributes, Change, ClusterVersion, ConfChange, Member, Roster, removals_behind
 from fleetrecover.etcd.protobuf import write_varint
-from fleetrecover.etcd.wal import SnapshotUnusable, load_log, needed_files, raise_commit, read_log, try_read_log
+from fleetrecover.etcd.wal import SnapshotUnusable, load_log, needed_files, raise_commit
+from tests.etcd.both_ways import read_log, try_read_log
 from tests.etcd.writers import WalWriter, add, bytes_field, cluster, conf_change, put, snap, varint_field
 
 FIRST = "0000000000000000-0000000000000000.wal"
