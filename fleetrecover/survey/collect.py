@@ -53,7 +53,7 @@ from fleetrecover.survey.binaries import read_binaries
 from fleetrecover.survey.causes import likely_probes, with_causes
 from fleetrecover.survey.etcd_users import with_etcd_users
 from fleetrecover.survey.live_file import read_member_db
-from fleetrecover.survey.reader import NodeReader, ReadCache, database_head, read_remote_db, stamped
+from fleetrecover.survey.reader import NodeReader, ReadCache, first_pages, read_remote_db, stamped
 from fleetrecover.survey.wal import first_files, read_remote_log, received
 from fleetrecover.util.clock import now
 from fleetrecover.util.timestamps import seconds
@@ -566,8 +566,9 @@ def _ahead(reader: NodeReader, memory: ReadCache, root: str, files: Sequence[pro
     if memory.of(reader, root, apart) is not None:
         return ()
     first = first_files(files, memory.bookmark(reader.host.name))
-    if posixpath.join(root, "snap", "db") in {file.path for file in files}:
-        first = (*first, database_head(posixpath.join(root, "snap", "db")))
+    for file in files:
+        if file.path == posixpath.join(root, "snap", "db"):
+            first = (*first, first_pages(file))
     return (*stamped(root, apart), *first)
 
 

@@ -36,7 +36,7 @@ def read_member_db(reader: NodeReader, file: probes.WalFile, status: EtcdStatus 
     if status is None or not status.healthy:
         return read_remote_db(reader, file)
     try:
-        db = read_remote_db(reader, file)
+        db = read_remote_db(reader, file, attempts=1)  # a later attempt could be ahead of the WAL that was read
     except FormatError:  # etcd may have reused a page between two reads
         for __ in range(_ATTEMPTS):
             with suppress(FormatError, CommandFailed):
