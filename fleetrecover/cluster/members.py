@@ -92,6 +92,18 @@ def host_of_url(url: str) -> str:
         return ""
 
 
+def peer_endpoint(url: str) -> tuple[str, int | None]:
+    """Return the host and port of a peer URL. Two clusters can share their hosts, as Kubespray's etcd for events does.
+
+    >>> peer_endpoint("https://10.0.0.1:2382")
+    ('10.0.0.1', 2382)
+    """
+    try:
+        return host_of_url(url), urlsplit(url).port
+    except ValueError:
+        return host_of_url(url), None
+
+
 def addresses_of(node: NodeFacts) -> frozenset[str]:
     """Return every address that a peer URL may use for the node."""
     found = {node.host.address, node.host.etcd_address or node.host.address}

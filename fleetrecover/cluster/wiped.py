@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from fleetrecover.cluster.lineage import restore_records
-from fleetrecover.cluster.members import host_of_url
+from fleetrecover.cluster.members import peer_endpoint
 from fleetrecover.cluster.runs import last_recovery
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import NodeFacts, Survey
@@ -28,9 +28,11 @@ def may_be_wiped(node: NodeFacts) -> bool:
 def is_fuller(node: NodeFacts, revision: int, members: Iterable[Member]) -> bool:
     """Return whether a database with this revision and these members is ahead of a healthy member's cluster."""
     live = node.members or ()
-    ids, places = {each.id for each in live}, {host_of_url(url) for each in live for url in each.peer_urls}
-    # A directory that etcdutl restored without flags lists only localhost, and was still meant for this host.
-    ours = any(each.id in ids or (places | {"localhost"}) & set(map(host_of_url, each.peer_urls)) for each in members)
+    ids = {each.id for each in live}
+    endpoints = {peer_endpoint(url) for each in live for url in each.peer_urls}
+    # A directory that etcdutl restored without flags lists only its default URL, and was still meant for this host.
+    endpoints.add(peer_endpoint("http://localhost:2380"))
+    ours = any(each.id in ids or endpoints.intersection(map(peer_endpoint, each.peer_urls)) for each in members)
     return ours and node.serves is not None and revision > node.serves.revision
 
 

@@ -207,13 +207,18 @@ def local_addresses() -> Probe[frozenset[str]]:
 
 
 def other_databases(data: str, mounts: Sequence[str]) -> Probe[tuple[WalFile, ...]]:
-    """Find etcd databases in and beside the data directory `data`, and in `mounts`. Those of runs are skipped."""
+    """Find etcd databases in and beside the data directory `data`, and in `mounts`.
+
+    Those of runs are skipped. So are those that an etcd has locked: a database in use was not left behind.
+    """
     script = (
         f"d={quote(data.rstrip('/'))}\n"
         f'for o in "$d" "$d"?* "${{d%/*}}"/*etcd* {" ".join(map(quote, mounts))}; do\n'
         '  for f in "$o"/snap/db "$o"/*/snap/db "$o"/*/member/snap/db; do\n'
         "    case $f in *.fleetrecover/*|*[!A-Za-z0-9._:+/-]*) continue ;; esac\n"
-        '    if [ -f "$f" ] && [ -r "$f" ]; then stat -L -c "%s %n" "$f"; fi\n'
+        '    [ -f "$f" ] && [ -r "$f" ] || continue\n'
+        '    if command -v flock >/dev/null && ! flock -n -s 0 <"$f"; then continue; fi\n'
+        '    stat -L -c "%s %n" "$f"\n'
         "  done\n"
         "done\n"
     )

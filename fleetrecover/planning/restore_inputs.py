@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from fleetrecover.cluster.losses import Losses
-from fleetrecover.cluster.members import ClusterMember, host_of_url
+from fleetrecover.cluster.members import ClusterMember, host_of_url, peer_endpoint
 from fleetrecover.cluster.runs import ActiveRun as RunUnderWay
 from fleetrecover.commands.kubernetes import EncryptionKeys
 from fleetrecover.commands.restore import RestoreState, RestoreTool
@@ -119,16 +119,24 @@ def is_from_other_cluster(survey: Survey, situation: RestoreInputs) -> bool:
 
 
 def are_strangers(survey: Survey, members: Sequence[Member], seats: Sequence[ClusterMember] = ()) -> bool:
-    """Return whether a snapshot has members, and the hosts know none of their ids and peer addresses."""
+    """Return whether a snapshot has members, and the hosts know none of their ids and peer URLs."""
     known: list[Member | ClusterMember | LiveMember] = list(seats)
-    places = set()
+    addresses, urls = set(), []
     for node in survey.nodes:
         known += [*(node.members or ()), *(node.db.members if node.db is not None else ())]
-        places |= {node.host.address, node.host.etcd_address or ""}
-        places |= {host_of_url(url) for container in node.containers for url in container.peer_urls}
-    places |= {host_of_url(url) for member in known for url in member.peer_urls}
-    urls = {host_of_url(url) for member in members for url in member.peer_urls}
-    return bool(members) and not {m.id for m in known} & {m.id for m in members} and not (places - {""}) & urls
+        addresses |= {node.host.address, node.host.etcd_address}
+        urls += [url for container in node.containers for url in container.peer_urls]
+    urls += [url for member in known for url in member.peer_urls]
+    addresses.update(map(host_of_url, urls))
+    # A host that has lost its etcd shows no port, so those of the other hosts count for it.
+    ports = {port for __, port in map(peer_endpoint, urls)}
+
+    def is_ours(url: str) -> bool:
+        address, port = peer_endpoint(url)
+        return bool(address) and address in addresses and (not ports or port in ports)
+
+    ids = {member.id for member in known}
+    return bool(members) and not any(member.id in ids or any(map(is_ours, member.peer_urls)) for member in members)
 
 
 def under_way(situation: RestoreInputs) -> bool:

@@ -70,8 +70,8 @@ def check_accounted(survey: Survey, situation: RestoreInputs) -> None:
 def check_matches(survey: Survey, situation: RestoreInputs) -> None:
     """Raise Refused for a snapshot that is from another cluster, or too new for an image.
 
-    A snapshot is from another cluster if it shares no member id and no peer address with this one. Names do not count,
-    since RKE uses the same ones everywhere. Two clusters with the same addresses cannot be told apart.
+    A snapshot is from another cluster if it shares no member id and no peer URL with this one. Names do not count,
+    since RKE uses the same ones everywhere. Two clusters with the same peer URLs cannot be told apart.
     """
     chosen = situation.chosen
     if under_way(situation):
