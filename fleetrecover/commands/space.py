@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from fleetrecover import limits
 from fleetrecover.commands.base import Action
+from fleetrecover.commands.codes import NO_SPACE
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.shell import function, quote
 from fleetrecover.model import Command
@@ -64,6 +65,12 @@ def compact(ctl: Etcdctl, revision: int, *, physical: bool = True) -> Action:
         f"case $said in *{quote(COMPACTED)}*) ;; *) printf '%s\\n' \"$said\" >&2; exit 1 ;; esac\n"
     )
     return Action(Command("compact", script, timeout=limits.DEFRAGMENT + limits.PEEK, shown=f"{line}\n"), undo="")
+
+
+def require_room(data: str, need: int) -> Action:
+    """Fail unless a defragmented copy of `need` bytes fits in `data`. Before 3.5.17, etcd can panic if it does not."""
+    refuse = f'echo "$free KiB free, {kib_for(need)} KiB needed" >&2; exit {NO_SPACE}'
+    return Action.of("room-to-defragment", unless_free(quote(data), str(kib_for(need)), refuse))
 
 
 def defragment(ctl: Etcdctl) -> Action:

@@ -1,4 +1,4 @@
-"""Findings about etcd's programs on k3s and RKE2 servers. Only rebuilding the cluster and snapshots need them."""
+"""Findings about etcd's programs on k3s and RKE2 servers. Diagnosing and replacing a member work without them."""
 
 from __future__ import annotations
 
@@ -16,7 +16,8 @@ NO_BINARIES = FindingType(
     "etcd-binaries",
     Severity.ERROR,
     N_(
-        "etcd's programs are missing on {hosts}. They are needed to recover lost quorum, and to save or restore a snapshot"
+        "etcd's programs are missing on {hosts}. They are needed to recover lost quorum, to clear an alarm, "
+        "and to save or restore a snapshot"
     ),
     N_('unpack a release of etcd {wanted} on this machine, and set binaries = "DIR" under [etcd] in hosts.toml'),
     check="image",
