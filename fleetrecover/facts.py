@@ -751,6 +751,31 @@ class NodeFacts:
 
 
 @dataclass(frozen=True)
+class Hashes:
+    """The hashkv of every member at one revision. `found` maps a host to (hash, compact revision), or None if that failed.
+
+    `behind` are the members that answer linearizable reads but lack that revision. `then` is the hash that the member
+    which gave the proof now reports for the proof's revision.
+    """
+
+    revision: int
+    found: Mapping[str, tuple[int, int] | None]
+    behind: tuple[str, ...] = ()
+    then: tuple[int, int] | None = None
+
+    @property
+    def equal(self) -> bool | None:
+        """Whether the members have the same content; None if a hash is missing or was taken after another compaction."""
+        known = {value for value in self.found.values() if value is not None}
+        compactions = {compacted for __, compacted in known}
+        if self.behind or len(known) > len(compactions):
+            return False
+        if len(compactions) != 1 or None in self.found.values():
+            return None
+        return True
+
+
+@dataclass(frozen=True)
 class Survey:
     """The facts of all nodes at one time, in inventory order. `taken_at` is in ISO 8601, UTC.
 
@@ -762,9 +787,12 @@ class Survey:
     nodes: tuple[NodeFacts, ...]
     taken_at: str
     decided: Mapping[str, tuple[int, int]] = field(default_factory=dict)
-    same_content: frozenset[str] = frozenset()  # under the alarm CORRUPT: the hosts whose equal content is kept
+    same_content: frozenset[str] = (
+        frozenset()
+    )  # if members differ or CORRUPT is raised: the hosts whose content is kept
     content_hashes: Mapping[str, int | None] = field(default_factory=dict)  # by host, unless those hosts are a quorum
     binaries: Binaries | None = None
+    hashes: Hashes | None = field(default=None, kw_only=True, compare=False)  # if the members were compared
 
     @cached_property
     def answers(self) -> dict[Hashable, Any]:

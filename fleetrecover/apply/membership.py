@@ -138,6 +138,8 @@ def shrink(driver: Driver, step: s.Step, ctl: Etcdctl) -> int:
     """Compact and defragment the database behind `ctl`, and return its new size in bytes."""
     revision = driver.read(step.node, ctl.status(insist=True)).header.revision
     driver.act(step, space.compact(ctl, revision))
+    compacted = driver.read(step.node, ctl.status(insist=True))
+    driver.act(step, space.require_room(step.data, compacted.db_size_in_use or compacted.db_size))
     driver.act(step, space.defragment(ctl))
     return driver.read(step.node, ctl.status(insist=True)).db_size
 
@@ -226,7 +228,8 @@ def start_joiner(driver: Driver, step: s.Join) -> str:
         driver.rt(step.node).check_no_force(definition)
         made = actions.ensure_data_dir(step.data, step.owner or None, step.mode or None, step.label, step.paths)
         gone = driver.rt(step.node).remove(step.name, step.paths.run)
-        launch(driver, step, step.name, definition, before=[*s.together(step, driver.rt(step.node)), made, gone])
+        before = [*s.together(step, driver.rt(step.node)), made, gone, *step.completion]
+        launch(driver, step, step.name, definition, before=before)
     driver.clients[step.node] = driver.rt(step.node).ctl_of(step.spec, step.name)
     await_joined(driver, step, me)
     return _("started as {member_name}", member_name=step.member_name)

@@ -329,6 +329,18 @@ def rebootstrapped(survey: Survey) -> dict[str, str]:
     return found
 
 
+def uninstalled_snapshot(node: NodeFacts) -> int:
+    """Return the index of a leader's database that the WAL continues from, but that etcd would not use; 0 if there is none.
+
+    etcd renames `INDEX.snap.db` to `db` without a flush, and stores the new index in the old database as it closes it.
+    After a power cut, the old database is back and looks current (`test_a_join_that_lost_the_leaders_database_...`).
+    """
+    if node.log is None or node.db is None:
+        return 0
+    index = node.log.snapshot.index
+    return index if index in node.received and node.db.consistent_index >= index else 0
+
+
 def without_database(node: NodeFacts) -> str:
     """Explain to the user why etcd cannot start with the node's database; empty if `Replica.db_fault` is None."""
     replica = Replica.on_disk(node)

@@ -368,6 +368,13 @@ def ensure_data_dir(
     return Action.of("data-dir", lines, undo=_("an empty directory remains"))
 
 
+def install_received(data: str, index: int) -> Action:
+    """Make the database that a leader sent for the snapshot at `index` a stopped joiner's own, as etcd does itself."""
+    snap = posixpath.join(data, "member", "snap")
+    received, database = quote(f"{snap}/{index:016x}.snap.db"), quote(f"{snap}/db")
+    return Action.of("install-received", [f"[ ! -f {received} ] || mv -f {received} {database}", synced(snap)])
+
+
 def mark(paths: RunPaths, word: str, proof: Mapping[str, object] | None = None) -> Action:
     """Mark a run on a node as `finished`, `undone`, or `undoing` (a finished run is being rolled back).
 

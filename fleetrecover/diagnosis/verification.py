@@ -18,13 +18,15 @@ from fleetrecover.cluster.members import live_seats, quorum, voting
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.placement import misplaced
 from fleetrecover.cluster.returned import may_start, split_brain
+from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.cluster.supervisors import recreated_by_unit
 from fleetrecover.diagnosis.advice import alarm_advice, missing_permission, on_host, on_hosts
-from fleetrecover.diagnosis.data_advice import move_away, save_and_restore_advice
+from fleetrecover.diagnosis.data_advice import save_and_restore_advice
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.rules.reachability import unreachable_member_finding
+from fleetrecover.diagnosis.suggestions import recover_from, suggest
 from fleetrecover.etcd.membership import hex_id
-from fleetrecover.facts import Container, Proof, Role, Survey
+from fleetrecover.facts import Container, Hashes, Proof, Role, Survey
 from fleetrecover.language import _, counted, formatted, joined, ngettext
 from fleetrecover.runtime import manual, runtime_of
 
@@ -44,20 +46,6 @@ class Expectation:
     policies: Mapping[str, str] | None = None
     before: SeenRevision | None = None
     dead: frozenset[str] | None = None
-
-
-@dataclass(frozen=True)
-class Hashes:
-    """The hashkv of every member at one revision. `found` maps a host to (hash, compact revision), or None if that failed.
-
-    `behind` are the members that answer linearizable reads but lack that revision. `then` is the hash that the member
-    which gave the proof now reports for the proof's revision.
-    """
-
-    revision: int
-    found: Mapping[str, tuple[int, int] | None]
-    behind: tuple[str, ...] = ()
-    then: tuple[int, int] | None = None
 
 
 @dataclass(frozen=True)
@@ -82,12 +70,16 @@ class CheckResult:
 
 @dataclass(frozen=True)
 class Verification:
-    """The results of all checks. `hash_equal` is None if there was nothing to compare."""
+    """The results of all checks. `hash_equal` is None if there was nothing to compare.
+
+    `outliers` are the hosts whose content differs from that of a quorum.
+    """
 
     checks: tuple[CheckResult, ...]
     members: tuple[str, ...]
     revision: int
     hash_equal: bool | None
+    outliers: tuple[str, ...] = field(default=(), kw_only=True)
 
     @property
     def ok(self) -> bool:
@@ -112,7 +104,9 @@ def judge(survey: Survey, hashes: Hashes | None, expected: Expectation) -> Verif
         *_unreadable_backups(survey),
     ]
     members = tuple(seat.label for seat in voting(live_seats(survey, survey.healthy)))
-    return Verification(tuple(checks), members, _revision(survey), _equal(hashes))
+    if hashes is None:
+        return Verification(tuple(checks), members, _revision(survey), None)
+    return Verification(tuple(checks), members, _revision(survey), hashes.equal, outliers=find_outliers(survey, hashes))
 
 
 def _revision(survey: Survey) -> int:
@@ -209,16 +203,43 @@ def _one_cluster(survey: Survey, expected: Expectation) -> CheckResult:
     return CheckResult(_("one cluster"), True, _("cluster id {found:x}, one leader", found=next(iter(found))))
 
 
-def _equal(hashes: Hashes | None) -> bool | None:
-    if hashes is not None and hashes.behind:
-        return False
-    if hashes is None or not hashes.found or any(value is None for value in hashes.found.values()):
-        return None
-    return len({value for value in hashes.found.values() if value is not None}) == 1
+def quorum_hash(survey: Survey, hashes: Hashes) -> tuple[int, int] | None:
+    """Return the hash and compact revision that a quorum of the voters has; None if there is none."""
+    voters = voting(live_seats(survey, survey.healthy))
+    votes = Counter(hashes.found.get(member.host or "") for member in voters)
+    return next((found for found, count in votes.items() if count >= quorum(len(voters))), None)
+
+
+def find_outliers(survey: Survey, hashes: Hashes) -> tuple[str, ...]:
+    """Return the hosts whose content differs from that of a quorum that agrees. Empty if one of them may have more."""
+    agreed = quorum_hash(survey, hashes)
+    if agreed is None:
+        return ()
+    agreed_hash, agreed_compaction = agreed
+    outliers = list(hashes.behind)
+    for name, found in hashes.found.items():
+        if found is None:
+            continue
+        own_hash, own_compaction = found
+        if own_compaction == agreed_compaction and own_hash != agreed_hash:
+            outliers.append(name)
+    agreeing = [name for name, found in hashes.found.items() if found == agreed]
+    if any(_may_have_more(survey, name, agreeing) for name in outliers):
+        return ()
+    return tuple(outliers)
+
+
+def _may_have_more(survey: Survey, name: str, others: Sequence[str]) -> bool:
+    """Return whether a member may hold the only copy of some writes, as when its WAL could not give them to new members."""
+    run = find_open_run(survey)
+    if run is not None and run.survivor == name:
+        return True
+    # Members are queried at different moments, so their revisions are compared relative to their commit indexes.
+    lead = {node.name: node.status.revision - node.status.commit for node in survey.nodes if node.status is not None}
+    return all(lead[name] > lead[other] for other in others)
 
 
 def _hash(survey: Survey, hashes: Hashes | None) -> CheckResult:
-    equal = _equal(hashes)
     if hashes is not None and hashes.behind:
         others = [name for name in hashes.found if name not in hashes.behind]
         lacking = ngettext(
@@ -229,11 +250,14 @@ def _hash(survey: Survey, hashes: Hashes | None) -> CheckResult:
             revision=hashes.revision,
             others=ngettext("{hosts} has", "{hosts} have", len(others), hosts=", ".join(others)),
         )
-        cure = save_and_restore_advice(serves=True)
+        cure = _hash_mismatch_advice(survey, hashes)
         return CheckResult(
             _("same content"), False, _("{lacking}, and replication will not deliver it", lacking=lacking), cure
         )
-    if hashes is None or equal is None:
+    if hashes is not None and hashes.equal is None and hashes.found and all(hashes.found.values()):
+        detail = _("the hashes cannot be compared, because they were taken after different compactions")
+        return CheckResult(_("same content"), False, detail, _("check again in a minute"), unknown=True)
+    if hashes is None or hashes.equal is None:
         missing = ", ".join(name for name, value in (hashes.found if hashes else {}).items() if value is None)
         return CheckResult(
             _("same content"),
@@ -242,7 +266,7 @@ def _hash(survey: Survey, hashes: Hashes | None) -> CheckResult:
             unknown=True,
         )
     values = {value for value in hashes.found.values() if value is not None}
-    if not equal:
+    if not hashes.equal:
         told = ", ".join(f"{name}: {value}" for name, value in hashes.found.items())
         cure = _(
             "`fleetrecover verify` checks again; if they still differ, {advice}",
@@ -268,12 +292,13 @@ def _hash(survey: Survey, hashes: Hashes | None) -> CheckResult:
 
 def _hash_mismatch_advice(survey: Survey, hashes: Hashes) -> str:
     """Return the advice for members whose content differs: replace the odd one, or restore all if no majority agrees."""
-    [(most, count), *__] = Counter(hashes.found.values()).most_common(1)
-    if 2 * count <= len(hashes.found):
-        return save_and_restore_advice(serves=True)
-    node = survey.node(next(name for name, value in hashes.found.items() if value != most))
-    line = on_host(survey.fleet, node.host, move_away(survey, node, "differs"))
-    return _("`{line}`, then `fleetrecover recover` adds {node} as a new member", line=line, node=node.name)
+    if find_outliers(survey, hashes):
+        return suggest("`{recover}` replaces this member")
+    return suggest(
+        "{restore}. To keep another member's content instead: `{choose}`",
+        restore=save_and_restore_advice(serves=True),
+        choose=recover_from("NAME"),
+    )
 
 
 def _not_behind(survey: Survey, hashes: Hashes | None, expected: Expectation) -> CheckResult:
@@ -301,7 +326,7 @@ def _not_behind(survey: Survey, hashes: Hashes | None, expected: Expectation) ->
             _("revision {revision}; the survivor had {served}", revision=revision, served=proof.served),
         )
     if proof is not None:
-        return _matches_proof(revision, proof, hashes.then if hashes else None)
+        return _matches_proof(survey, proof, hashes.then if hashes else None)
     told = (
         _(", not behind the {revision} that {host} had", revision=before.revision, host=before.host)
         if before is not None
@@ -310,14 +335,17 @@ def _not_behind(survey: Survey, hashes: Hashes | None, expected: Expectation) ->
     return CheckResult("revision", True, formatted("revision {}{}", revision, told))
 
 
-def _matches_proof(revision: int, proof: Proof, then: tuple[int, int] | None) -> CheckResult:
+def _matches_proof(survey: Survey, proof: Proof, then: tuple[int, int] | None) -> CheckResult:
     """Compare with the survivor's hash, since all members could agree on other content. A compaction prevents that."""
-    if then is None or then[1] != proof.compact_revision or not proof.hash:
-        return CheckResult(
-            "revision",
-            True,
-            _("revision {revision}, not behind the survivor's {served}", revision=revision, served=proof.served),
-        )
+    revision = _revision(survey)
+    not_behind = _("revision {revision}, not behind the survivor's {served}", revision=revision, served=proof.served)
+    # The trial boot of a restore is no member, and has a history of its own.
+    from_member = any(status.member_id == proof.member_id for status in survey.serving)
+    if not proof.hash or (then is None and not from_member):
+        return CheckResult("revision", True, not_behind)
+    if then is None or then[1] != proof.compact_revision:
+        detail = _("{revision}; etcd no longer has the hash at that revision", revision=not_behind)
+        return CheckResult("revision", True, detail, unknown=True)
     if then[0] != proof.hash:
         return CheckResult(
             "revision",

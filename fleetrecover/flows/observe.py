@@ -210,7 +210,7 @@ def refuse(diagnosis: Diagnosis) -> None:
 def concluded(
     survey: Survey, diagnosis: Diagnosis, transport: Transport, wish: RecoverOptions | None = None
 ) -> Conclusion:
-    """Return the conclusion of a diagnosis. Member hashes are compared only if the cluster looks healthy.
+    """Return the conclusion of a diagnosis. It has a check of the hashes if the cluster looks healthy or members differ.
 
     With `wish`, also check that `recover` would do what the diagnosis promises.
     """
@@ -220,6 +220,8 @@ def concluded(
             diagnosis = replace(diagnosis, definition=definition)
         except Refused as error:
             diagnosis = refused(diagnosis, error)
-    hashes = take_hashes(survey, transport) if diagnosis.verdict is Verdict.HEALTHY else None
+    hashes = None
+    if diagnosis.verdict is Verdict.HEALTHY or survey.same_content:
+        hashes = survey.hashes or take_hashes(survey, transport)
     health = judge_kubernetes(survey, query_control_plane(survey, transport))
     return with_kubernetes(combine(survey, diagnosis, hashes, wish), health)

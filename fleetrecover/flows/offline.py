@@ -19,10 +19,9 @@ from fleetrecover.cluster.options import AUTO, RecoverOptions
 from fleetrecover.cluster.versions import running_version
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.diagnosis.rules.damage import has_corrupt_alarm, with_outliers
-from fleetrecover.diagnosis.verification import Hashes
+from fleetrecover.diagnosis.rules.damage import can_compare_contents, with_contents_compared
 from fleetrecover.errors import FleetRecoverError, InputError, Refused
-from fleetrecover.facts import RESET, Container, NodeFacts, Survey
+from fleetrecover.facts import RESET, Container, Hashes, NodeFacts, Survey
 from fleetrecover.flows.observe import effective, planned, settled_survey, with_runs
 from fleetrecover.flows.salvage import with_files_checked
 from fleetrecover.language import _, formatted
@@ -81,8 +80,8 @@ def take(fleet: Fleet, transport: Transport) -> SavedSurvey:
 def judged(saved: SavedSurvey, wish: RecoverOptions) -> tuple[Survey, RecoverOptions, Diagnosis]:
     """Return the survey, the options and the diagnosis, exactly as a live `diagnose` would derive them."""
     survey = saved.survey
-    if saved.hashes is not None and has_corrupt_alarm(survey):
-        survey = with_outliers(survey, saved.hashes, wish.survivor)
+    if can_compare_contents(survey):
+        survey = with_contents_compared(survey, saved.hashes, wish.survivor)
     survey, wish = with_runs(survey, wish)
     return survey, wish, diagnose(survey, wish)
 

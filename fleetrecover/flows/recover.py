@@ -54,7 +54,7 @@ from fleetrecover.planning.units import HOLD
 from fleetrecover.records.documents import diagnosis_document, plan_document, report_document
 from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.records.saved_plan import SavedPlan
-from fleetrecover.steps import AssemblePair, FinishRun, Stage, Step
+from fleetrecover.steps import AssemblePair, DisarmAlarm, FinishRun, FreeSpace, Stage, Step
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kubernetes import await_servers, query_control_plane
 from fleetrecover.survey.reader import ReadCache
@@ -152,8 +152,6 @@ class _Recover(Flow[Planned, RecoveryReport]):
 
     def work(self, seen: Observation[Planned], grip: RunHandle) -> RecoveryReport:
         diagnosis, plan = seen.plan
-        if plan.remedy is Remedy.RESET:
-            provide_binaries(seen.survey, self.env.transport, self.env.events)
         report = _Run(self.env, self.options, grip).execute(seen.survey, diagnosis, plan)
         return replace(report, losses=seen.losses, loss_window=diagnosis.loss_window(seen.survey))
 
@@ -284,11 +282,12 @@ class _Run:
     highest: SeenRevision | None = None  # the highest revision before any change
     method: str | None = None
     excluded: tuple[Excluded, ...] = ()
+    warning: str = ""  # for the clients of members whose content is replaced
 
     def execute(self, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> RecoveryReport:
         """Apply the confirmed plan, repair what remains, and verify the result."""
+        self.prepare(survey, plan)
         begun = self.env.clock()
-        warning = stale_clients_warning(survey)
         self.highest = best_seen(survey, diagnosis, self.options)
         choice = diagnosis.choice
 
@@ -304,20 +303,34 @@ class _Run:
 
         self.method = plan.method.name if plan.method else None
         self.excluded = excluded(survey, diagnosis, plan)
-        driver = self.driver_for(survey, plan)
-        self.apply(driver, plan)
-
+        self.apply(self.driver_for(survey, plan), plan)
         if self.leaves_repair(diagnosis, plan):
-            survey, diagnosis, repair = self.plan_again(plan)
-            if repair is not None and repair.remedy in (Remedy.REPAIR, Remedy.FINISH):
-                plan = repair
-                driver = self.driver_for(survey, plan)
-                self.apply(driver, plan)
+            survey, plan = self.repair(plan)
+        report = self.finish(survey, plan, choice, self.driver_for(survey, plan), begun)
 
-        report = self.finish(survey, plan, choice, driver, begun)
-        if warning:
-            report = replace(report, next=joined(" ", filter(None, (warning, report.next))))
+        # A member that was down could not be compared until now, and must not be left serving other content.
+        if report.judgement is not None and report.judgement.outliers and not self.failures:
+            survey, plan = self.repair(plan)
+            report = self.finish(survey, plan, choice, self.driver_for(survey, plan), begun)
+        if self.warning:
+            report = replace(report, next=joined(" ", filter(None, (self.warning, report.next))))
         return report
+
+    def prepare(self, survey: Survey, plan: Plan) -> None:
+        """Note whose clients must be warned, and give etcd's programs to the k3s servers that need them for this plan."""
+        self.warning = stale_clients_warning(survey) or self.warning
+        clears_alarm = any(isinstance(step, FreeSpace | DisarmAlarm) for step in plan.steps)
+        if plan.remedy is Remedy.RESET or clears_alarm:
+            provide_binaries(survey, self.env.transport, self.env.events)
+
+    def repair(self, applied: Plan) -> tuple[Survey, Plan]:
+        """Survey the cluster, which now has a quorum, and repair it. Return that survey and the last plan that was applied."""
+        survey, __, plan = self.plan_again(applied)
+        if plan is None or plan.remedy not in (Remedy.REPAIR, Remedy.FINISH):
+            return survey, applied
+        self.prepare(survey, plan)
+        self.apply(self.driver_for(survey, plan), plan)
+        return survey, plan
 
     def leaves_repair(self, diagnosis: Diagnosis, plan: Plan) -> bool:
         """Return whether the plan only restores the quorum, which promoting learners and adding members then need."""

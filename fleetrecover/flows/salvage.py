@@ -2,7 +2,7 @@
 
 A database is checked on its host. One that does not pass there is downloaded to a private scratch directory and read page by
 page, so memory does not grow with it.
-The files of a healthy cluster are never read, so its survey costs nothing more.
+The files of a healthy cluster are never read: its members' hashes are compared instead.
 
 One damaged database shows that these disks drop writes, and a lost page can pass every check. From then on a database is
 verified only if another member's has the same content. Otherwise its WAL is replayed on a snapshot or an empty database, or
@@ -31,7 +31,7 @@ from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.commands import probes, seed, snapshots
 from fleetrecover.commands import salvage as commands
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.rules.damage import has_corrupt_alarm, with_outliers
+from fleetrecover.diagnosis.rules.damage import can_compare_contents, with_contents_compared
 from fleetrecover.errors import CommandFailed, FleetRecoverError, FormatError, InputError, Refused, RemoteError
 from fleetrecover.etcd import bbolt, commits, integrity, snapshot
 from fleetrecover.etcd.output import FATAL, STACK_LINES
@@ -67,10 +67,11 @@ _ATTEMPTS = 3
 
 
 def examined(survey: Survey, transport: Transport, wish: RecoverOptions, memory: ReadCache) -> Survey:
-    """Return the survey with its files checked. Under the alarm CORRUPT, also mark the members whose content differs."""
+    """Return the survey with its files checked, and with the serving members marked whose content differs."""
     survey = with_files_checked(survey, transport, wish, memory)
-    hashes = take_hashes(survey, transport) if has_corrupt_alarm(survey) else None
-    return survey if hashes is None else with_outliers(survey, hashes, wish.survivor)
+    if not can_compare_contents(survey):
+        return survey
+    return with_contents_compared(survey, take_hashes(survey, transport), wish.survivor)
 
 
 def with_files_checked(survey: Survey, transport: Transport, wish: RecoverOptions, memory: ReadCache) -> Survey:

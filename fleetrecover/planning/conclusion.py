@@ -18,9 +18,9 @@ from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.reachability import HOST_NOT_MEMBER
 from fleetrecover.diagnosis.rules.runs import RUN_OPEN
 from fleetrecover.diagnosis.suggestions import suggests_recover
-from fleetrecover.diagnosis.verification import CheckResult, Hashes, Verification, judge, whole_fleet
+from fleetrecover.diagnosis.verification import CheckResult, Verification, judge, whole_fleet
 from fleetrecover.errors import Refused
-from fleetrecover.facts import RESEED, RESET, NodeFacts, Survey
+from fleetrecover.facts import RESEED, RESET, Hashes, NodeFacts, Survey
 from fleetrecover.language import N_, _, formatted, joined, ngettext
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from fleetrecover.cluster.instances import derived, named_container, original_restart_policy, own_container
-from fleetrecover.cluster.members import ClusterMember
+from fleetrecover.cluster.members import ClusterMember, own_id
+from fleetrecover.cluster.replica import uninstalled_snapshot
 from fleetrecover.cluster.versions import OLDEST, image_version, survivor_version, version_of
 from fleetrecover.diagnosis.rules.hosts import obstacle
 from fleetrecover.errors import Refused, Unsupported
@@ -178,6 +179,7 @@ def join_stage(
     current = named_container(ctx.survey, node)
     joined = member is not None and bool(member.name) and current is not None and current.state == "running"
     if not joined:
+        resumes = member is not None and own_id(node) == member.id
         steps.append(
             Join(
                 node.name,
@@ -192,6 +194,7 @@ def join_stage(
                 mode,
                 replaced,
                 label,
+                received=uninstalled_snapshot(node) if resumes else 0,
             )
         )
     if learner if member is None else member.learner:

@@ -19,7 +19,8 @@ from fleetrecover.cluster.members import ClusterMember, host_of_url, is_followin
 from fleetrecover.cluster.obstacles import cannot_run
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.placement import changes, displaced, misplaced
-from fleetrecover.cluster.replica import Replica, rebootstrapped
+from fleetrecover.cluster.replica import Replica, rebootstrapped, uninstalled_snapshot
+from fleetrecover.diagnosis.rules.damage import has_corrupt_alarm
 from fleetrecover.diagnosis.rules.hosts import obstacle
 from fleetrecover.diagnosis.rules.reachability import may_hold_member
 from fleetrecover.errors import Refused
@@ -202,7 +203,7 @@ def _disarm_stage(ctx: PlanContext, contact: NodeFacts, work: _Work) -> Stage | 
     """Disarm the alarm CORRUPT if every member that remains was shown to have the same content."""
     gone = {step.member_id for step in work.removing}
     remaining = {member.host for member in ctx.members if member.id not in gone and member.name}
-    if not ctx.survey.same_content or not remaining <= ctx.survey.same_content:
+    if not has_corrupt_alarm(ctx.survey) or not ctx.survey.same_content or not remaining <= ctx.survey.same_content:
         return None
     return stage("disarm", _("Disarm the alarm CORRUPT"), [[DisarmAlarm(*ctx.where(contact))]], [contact.name])
 
@@ -292,6 +293,8 @@ def _plan_host(
     if usable and current is not None and current.role is Role.JOINING and current.made_by == ctx.run:
         work.growing.insert(work.begun(), (node, member))
         return True
+    # Unlike a joiner's, these files are not ours to complete.
+    usable = usable and not uninstalled_snapshot(node)
     if usable and own is not None and not _crashed_during_run(ctx, node, own):
         # Fencing frees the name for the instance that is rebuilt without --force-new-cluster.
         learner = member is not None and member.learner  # a learner fails the health check
@@ -451,6 +454,8 @@ def _plan_replacement(
             why = _("its etcd fails to run with its data")
         if Replica.of(node).lost_wal_entries:
             why = _("its WAL ends before its database's applied index")
+        if uninstalled_snapshot(node):
+            why = _("it stopped while it installed the leader's database")
         why = _("it bootstrapped a new, empty cluster") if node.name in rebootstrapped(ctx.survey) else why
         work.removing.append(
             _remove(ctx, member, contact, _("its {damage}", damage=node.damage) if node.damage else why)

@@ -6,6 +6,8 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from fleetrecover import limits
+from fleetrecover.commands import actions
+from fleetrecover.commands.base import Action
 from fleetrecover.facts import Definition
 from fleetrecover.language import _, joined
 from fleetrecover.runtime import Runtime
@@ -144,7 +146,7 @@ class Join(Step):
     """Start the joiner with an empty data directory, and with the current member list as its initial cluster.
 
     `replacements` lists, for display, what was changed to derive its command from another member's. It is empty if the
-    node's own command is reused.
+    node's own command is reused. `received` is the index of a leader's database that an interrupted join did not install.
     """
 
     words: ClassVar[str] = _("join")
@@ -160,6 +162,12 @@ class Join(Step):
     mode: str
     replacements: tuple[str, ...] = ()
     label: str = ""
+    received: int = 0
+
+    @property
+    def completion(self) -> tuple[Action, ...]:
+        """The actions that complete the data of an interrupted join before etcd starts on it."""
+        return (actions.install_received(self.data, self.received),) if self.received else ()
 
     def explain(self, rt: Runtime) -> Explained:
         shaped = rt.joiner(
@@ -172,6 +180,7 @@ class Join(Step):
             _("start {name} with no data, to join as {member_name}", name=self.name, member_name=self.member_name),
             (
                 *(_("create the empty WAL directory {wal}", wal=self.paths.wal) for __ in self.paths.wal[:1]),
+                *(action.command.display for action in self.completion),
                 rt.shown(shaped),
                 *diff,
             ),

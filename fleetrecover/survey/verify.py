@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import Literal
+from enum import Enum, auto
+from functools import partial
 
 from fleetrecover.cluster.versions import running_version, version_of
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.diagnosis.rules.versions import FIRST
-from fleetrecover.diagnosis.verification import Expectation, Hashes, Verification, expectation, judge, whole_fleet
+from fleetrecover.diagnosis.verification import Expectation, Verification, expectation, judge, whole_fleet
 from fleetrecover.errors import FormatError, RemoteError
-from fleetrecover.etcd.etcdctl import OF_KEYS, HashKV
+from fleetrecover.etcd.etcdctl import HashKV
 from fleetrecover.etcd.membership import Member
-from fleetrecover.facts import NodeFacts, Proof, Survey
+from fleetrecover.facts import Hashes, NodeFacts, Proof, Survey
 from fleetrecover.model import Fleet, Host, Result, Transport
 from fleetrecover.planning.plan import Plan
 from fleetrecover.remote import look_at
@@ -29,6 +30,17 @@ _HASHED_TOGETHER = 256 << 20
 """Larger databases are hashed one at a time, because a member applies no write while it hashes."""
 
 __all__ = ["expectation", "foretell", "take_hashes", "verify", "whole_fleet"]
+
+
+class _NoHash(Enum):
+    """Why a member gave no hash for a revision."""
+
+    BEHIND = auto()  # it has applied everything that is committed, and still lacks the revision
+    COMPACTED = auto()
+    FAILED = auto()
+
+
+_Answers = dict[str, HashKV | _NoHash]
 
 
 def verify(
@@ -64,33 +76,64 @@ def take_hashes(
     A member that lacks that revision is queried again after a linearizable read, which makes it apply everything
     committed. If it still lacks it, it always will. That happens when `--force-new-cluster` truncates a log below its
     database, so that the other members receive less.
+
+    etcd's hash covers the history since its last compaction. If the members are at different ones, they are asked again at
+    their current revision. If that does not help either, their keys are hashed.
     """
-    asked = {node.name: node for node in survey.healthy}
-    if not asked:
+    if not survey.healthy:
         return None
+    readers = {}
+    for node in survey.healthy:
+        readers[node.name] = NodeReader(node.host, transport, memory.by_the_way(node.name) if memory else {})
+    ask = partial(_hash_members, survey, readers)
+
     revision = max(said.revision for said in survey.serving)
+    found = ask(revision)
+    then = None
+    for node, status in zip(survey.healthy, survey.serving, strict=True):
+        if proof is not None and status.member_id == proof.member_id:
+            then = found[node.name]
+            if proof.served != revision:
+                then = _hash(survey.fleet, node, readers[node.name], proof.served)
 
-    then: list[HashKV | Literal[False] | None] = [None]
+    if not _are_comparable(survey, found):
+        # For the revision of a compaction etcd returns a remembered hash, but it always computes the current one.
+        found = ask(0)
+        current = {each.header.revision for each in found.values() if isinstance(each, HashKV)}
+        revision = max(current, default=revision)
+        if len(current) > 1:
+            found = ask(revision)
+    if not _are_comparable(survey, found):
+        found = ask(revision, of_keys=True)
+    behind = tuple(name for name, hashed in found.items() if hashed is _NoHash.BEHIND)
+    return Hashes(revision, {name: _pair(hashed) for name, hashed in found.items()}, behind, _pair(then))
 
-    def one(host: Host) -> HashKV | Literal[False] | None:
-        node, reader = asked[host.name], NodeReader(host, transport, memory.by_the_way(host.name) if memory else {})
-        now = _hash(survey.fleet, node, reader, revision)
-        if proof is not None and node.status is not None and node.status.member_id == proof.member_id:
-            then.append(now if proof.served == revision else _hash(survey.fleet, node, reader, proof.served))
-        return now
 
-    def by_keys(host: Host) -> HashKV | Literal[False] | None:
-        """Hash the keys instead: during an upgrade from 3.2, only some members support `hashkv`."""
-        return _hash(survey.fleet, asked[host.name], NodeReader(host, transport), revision, of_keys=True)
+def _hash_members(survey: Survey, readers: dict[str, NodeReader], revision: int, *, of_keys: bool = False) -> _Answers:
+    """Ask every healthy member for its hash at a revision; 0 is its current one."""
 
-    hosts = [node.host for node in asked.values()]
-    large = any(said.db_size > _HASHED_TOGETHER for said in survey.serving)
-    turns = [[host] for host in hosts] if large else [hosts]
-    found = {name: hashed for turn in turns for name, hashed in look_at(turn, one).items()}
-    if len({hashed.compact_revision == OF_KEYS for hashed in found.values() if isinstance(hashed, HashKV)}) > 1:
-        found = look_at(hosts, by_keys)
-    behind = tuple(name for name, hashed in found.items() if hashed is False)
-    return Hashes(revision, {name: _pair(hashed) for name, hashed in found.items()}, behind, _pair(then[-1]))
+    def one(host: Host) -> HashKV | _NoHash:
+        return _hash(survey.fleet, survey.node(host.name), readers[host.name], revision, of_keys=of_keys)
+
+    hosts = [node.host for node in survey.healthy]
+    turns = [hosts]
+    if any(said.db_size > _HASHED_TOGETHER for said in survey.serving):
+        turns = [[host] for host in hosts]
+    found: _Answers = {}
+    for turn in turns:
+        for name, hashed in look_at(turn, one).items():
+            found[name] = _NoHash.FAILED if isinstance(hashed, RemoteError) else hashed
+    return found
+
+
+def _are_comparable(survey: Survey, found: _Answers) -> bool:
+    """Return whether different hashes among these would mean different content."""
+    hashes = [each for each in found.values() if isinstance(each, HashKV)]
+    if _NoHash.COMPACTED in found.values() or len({each.compact_revision for each in hashes}) > 1:
+        return False
+    # Versions differ in what a compaction keeps, so a mismatch during an upgrade proves nothing.
+    upgrading = len({said.version for said in survey.serving}) > 1
+    return not upgrading or len({each.hash for each in hashes}) <= 1
 
 
 def _pair(hashed: object) -> tuple[int, int] | None:
@@ -110,11 +153,11 @@ def _beyond(hashed: Result) -> bool:
 
 def _hash(
     fleet: Fleet, node: NodeFacts, reader: NodeReader, revision: int, *, of_keys: bool = False
-) -> HashKV | Literal[False] | None:
-    """Return the hash; False if the member lacks that revision, and None if it could not be queried."""
+) -> HashKV | _NoHash:
+    """Return one member's hash at a revision, or why there is none."""
     container = running_container(fleet, node)
     if container is None:
-        return None
+        return _NoHash.FAILED
     ctl = runtime_of(fleet, node.host).ctl(container)
     read_probe, hash_probe = ctl.health(), ctl.hash_keys(revision) if of_keys else ctl.hashkv(revision)
     try:
@@ -122,14 +165,14 @@ def _hash(
             return known
         [hashed] = reader.batch([hash_probe])
         if COMPACTED in hashed.error_text + hashed.text and not of_keys:
-            return _present(reader, ctl, revision)
+            return _present(reader, ctl, revision) or _NoHash.COMPACTED
         if _beyond(hashed):
             read, hashed = reader.batch([read_probe, hash_probe])
             if _beyond(hashed) and reader.parse(read_probe, read):
-                return False
+                return _NoHash.BEHIND
         return reader.parse(hash_probe, hashed)
     except (FormatError, RemoteError):
-        return None
+        return _NoHash.FAILED
 
 
 # --- the scope of the final survey ---

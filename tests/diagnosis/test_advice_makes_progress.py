@@ -19,7 +19,7 @@ from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
 from fleetrecover.diagnosis.verification import expectation
 from fleetrecover.errors import Degraded, InputError
 from fleetrecover.facts import Container, Problem, RunDir, RunManifest, Survey
-from fleetrecover.flows import observe
+from fleetrecover.flows import observe, salvage
 from fleetrecover.flows import recover as flow
 from fleetrecover.flows.observe import RecoverEnvironment
 from fleetrecover.planning.conclusion import combine, conclude
@@ -66,7 +66,8 @@ def test_a_member_that_is_off_is_brought_back_or_declared_dead() -> None:
 def test_recover_says_the_same_with_nothing_done(monkeypatch: pytest.MonkeyPatch) -> None:
     seen = serving(1, 2)
     nothing = cast("Any", None)
-    monkeypatch.setattr(observe, "take_hashes", lambda *_: None)
+    for module in (observe, salvage):
+        monkeypatch.setattr(module, "take_hashes", lambda *_: None)
     means = RecoverEnvironment(seen.fleet, nothing, nothing, nothing)
     with pytest.raises(Degraded) as caught:
         flow.nothing_to_do(means, seen, diagnose(seen, RecoverOptions()))

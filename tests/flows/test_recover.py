@@ -19,7 +19,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.verification import Expectation, Hashes, best_seen, judge
 from fleetrecover.errors import CommandFailed, FleetRecoverError, Held, Refused, StoppedPartWay, Undetermined
 from fleetrecover.facts import RESEED, Container, NodeFacts, Problem, RunDir, RunManifest, Survey
-from fleetrecover.flows import observe, session, single_step
+from fleetrecover.flows import observe, salvage, session, single_step
 from fleetrecover.flows import recover as flow
 from fleetrecover.flows.observe import RecoverEnvironment, effective, look
 from fleetrecover.planning.conclusion import conclude
@@ -115,7 +115,8 @@ def mended() -> Survey:
 def test_nothing_is_done_where_the_cluster_came_back_while_the_plan_was_read(
     world: Callable[..., World], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(observe, "take_hashes", lambda *_: Hashes(10, dict.fromkeys(("n1", "n2", "n3"), (7, 0))))
+    for module in (observe, salvage):
+        monkeypatch.setattr(module, "take_hashes", lambda *_: Hashes(10, dict.fromkeys(("n1", "n2", "n3"), (7, 0))))
     seen = world(broken(), mended())
     report = flow.recover(seen.means(), RecoverOptions())
     assert (report.outcome, seen.looks, seen.done) == ("healthy", 2, [])

@@ -16,7 +16,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import InputError, Refused, Undetermined
 from fleetrecover.facts import Survey
-from fleetrecover.flows import observe, session
+from fleetrecover.flows import observe, salvage, session
 from fleetrecover.flows import recover as flow
 from fleetrecover.flows.observe import RecoverEnvironment
 from fleetrecover.flows.recover import recover
@@ -62,7 +62,8 @@ def play(monkeypatch: pytest.MonkeyPatch) -> Callable[..., list[str | None]]:
         monkeypatch.setattr(session, "hold_nodes", lambda *_: nullcontext(held))
         monkeypatch.setattr(Journal, "open", begin)
         monkeypatch.setattr(flow, "drop_dead_holds", lambda *_: None)
-        monkeypatch.setattr(observe, "take_hashes", lambda *_: None)
+        for module in (observe, salvage):
+            monkeypatch.setattr(module, "take_hashes", lambda *_: None)
         means = RecoverEnvironment(looks[0][0].fleet, cast("Any", None), cast("Any", Silent()), lambda *_: None)
         recover(means, RecoverOptions(), agreed=agreed)
         return asked

@@ -20,6 +20,7 @@ import fleetrecover.flows.losses
 import fleetrecover.flows.observe
 import fleetrecover.flows.recover
 import fleetrecover.flows.restore
+import fleetrecover.flows.salvage
 import fleetrecover.flows.undo
 import fleetrecover.inventory.loader
 import fleetrecover.planning.restore
@@ -135,7 +136,7 @@ def _exchanged(situation: Situation) -> Iterator[tuple[Any, str, Any]]:
     recover, undo, restore = fleetrecover.flows.recover, fleetrecover.flows.undo, fleetrecover.flows.restore
     for module in (observe, recover, undo, restore, fleetrecover.survey.verify, fleetrecover.survey.collect):
         yield module, "take_survey", survey
-    for module in (observe, fleetrecover.survey.verify):
+    for module in (observe, fleetrecover.flows.salvage, fleetrecover.survey.verify):
         yield module, "take_hashes", hashes
     for module in (observe, restore):
         yield module, "new_run", lambda *_: RUN

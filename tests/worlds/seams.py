@@ -18,6 +18,7 @@ import fleetrecover.facts
 import fleetrecover.flows.new_hosts
 import fleetrecover.flows.observe
 import fleetrecover.flows.recover
+import fleetrecover.flows.salvage
 import fleetrecover.flows.session
 import fleetrecover.flows.undo
 import fleetrecover.report.console
@@ -235,6 +236,7 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
     fleetrecover.flows.undo: {**_IN_UNDO, "losses_of_undo": lambda *_: None},
     fleetrecover.flows.new_hosts: {"_latest_attachments": lambda *_: Attachments()},  # a world has no snapshots
     fleetrecover.flows.new_hosts.DefinitionFinder: {"_left_by_a_run": lambda *_: None},  # nor files to read
+    fleetrecover.flows.salvage: {"take_hashes": hashes_of},
     fleetrecover.flows.session: {"hold_nodes": held, "Journal": NoJournal},
     fleetrecover.survey.verify: {"take_survey": survey_of, "take_hashes": hashes_of},
     fleetrecover.apply.driver: {"fan_out": in_order},

@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterator
 from dataclasses import replace
 
-from fleetrecover.cluster.members import live_seats, quorum, voting
+from fleetrecover.cluster.members import live_seats, voting
 from fleetrecover.cluster.replica import Replica
+from fleetrecover.cluster.returned import split_brain
 from fleetrecover.diagnosis.advice import recover_keeping_content
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.suggestions import Rerun, recover_from, suggest
-from fleetrecover.diagnosis.verification import Hashes
-from fleetrecover.facts import DataCheck, NodeFacts, Survey
+from fleetrecover.diagnosis.verification import find_outliers, quorum_hash
+from fleetrecover.facts import DataCheck, Hashes, NodeFacts, Survey
 from fleetrecover.language import N_, _
 from fleetrecover.language.message import Message, joined
 
@@ -97,11 +97,29 @@ def has_corrupt_alarm(survey: Survey) -> bool:
     return any(alarm.startswith("CORRUPT") for node in survey.healthy for alarm in node.alarms or ())
 
 
+def can_compare_contents(survey: Survey) -> bool:
+    """Return whether the healthy members' hashes can show one of them to be damaged. In a split brain they differ anyway."""
+    if has_corrupt_alarm(survey):
+        return True
+    followed = {(status.cluster_id, status.leader_id) for status in survey.serving}
+    return len(survey.healthy) > 1 and len(followed) == 1 and not split_brain(survey)
+
+
+def with_contents_compared(survey: Survey, hashes: Hashes | None, survivor: str | None) -> Survey:
+    """Add the hashes, and mark the members to replace. etcd raises no alarm by default, so none is required."""
+    if hashes is None:
+        return survey
+    survey = replace(survey, hashes=hashes)
+    decided = hashes.equal is False and survivor in hashes.found
+    if has_corrupt_alarm(survey) or decided or find_outliers(survey, hashes):
+        return with_outliers(survey, hashes, survivor)
+    return survey
+
+
 def with_outliers(survey: Survey, hashes: Hashes, survivor: str | None = None) -> Survey:
     """Mark each member whose content differs from that of `survivor`, or else from that of a quorum of the voters."""
     voters = voting(live_seats(survey, survey.healthy))
-    votes = Counter(found for member in voters if (found := hashes.found.get(member.host or "")) is not None)
-    majority = next((found for found, count in votes.items() if count >= quorum(len(voters))), None)
+    majority = quorum_hash(survey, hashes)
     chosen = survivor if any(member.host == survivor for member in voters) and survivor in hashes.found else None
     agreed = hashes.found[chosen] if chosen else majority
     same = [name for name, found in hashes.found.items() if name == chosen or (found and found == agreed)]
@@ -152,7 +170,7 @@ def undecided_content(survey: Survey) -> Finding | None:
 
 def damaged_members(survey: Survey) -> Iterator[Finding]:
     """Yield what the full check of each member's files found."""
-    if survey.same_content:
+    if survey.same_content and has_corrupt_alarm(survey):
         declared = ALARM_DECIDED if survey.content_hashes else ALARM_EXPLAINED
         yield declared.on(None, hosts=", ".join(sorted(survey.same_content)), recover=recover_keeping_content(survey))
     for node in survey.nodes:
