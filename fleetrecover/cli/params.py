@@ -77,6 +77,16 @@ KeepRevision = Annotated[
         ),
     ),
 ]
+BumpRevision = Annotated[
+    int | None,
+    typer.Option(
+        "--bump-revision",
+        metavar="AMOUNT",
+        min=1,
+        max=2**53,
+        help=_("Raise the revision by exactly this amount. By default the amount follows the clock."),
+    ),
+]
 BaseFile = Annotated[
     str | None,
     typer.Option(
@@ -145,6 +155,7 @@ def recover_options(
     accept_damage: bool = False,
     like: Path | None = None,
     image: str = "",
+    bump_revision: int | None = None,
 ) -> RecoverOptions:
     """Validate the options and return them as RecoverOptions. Raises UsageError."""
     from fleetrecover.cluster.options import AUTO, RecoverOptions
@@ -157,6 +168,10 @@ def recover_options(
     if writable_first and (method == RESET or work_dir is not None):
         other = "--work-dir" if work_dir is not None else f"--method {method}"
         raise UsageError(_("--writable-first applies to a reseed, but {other} selects a reset", other=other))
+    if keep_revision and bump_revision:
+        raise UsageError(
+            _("--keep-revision and --bump-revision contradict each other"), hint=_("leave one of them out")
+        )
     names = frozenset(name.strip() for word in dead or () for name in word.split(",") if name.strip() or not word)
     return RecoverOptions(
         names,
@@ -169,4 +184,5 @@ def recover_options(
         accept_damage=accept_damage,
         like=str(like) if like is not None else None,
         image=image,
+        bump=bump_revision or 0,
     )

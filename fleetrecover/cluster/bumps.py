@@ -15,23 +15,43 @@ from fleetrecover.util.run_names import started_at
 BUMP = 1_000_000_000
 """The unit of a bump that no clock decides. etcd's documentation suggests it: it covers a week of 1,500 writes a second."""
 _EPOCH = datetime(2025, 1, 1, tzinfo=UTC)
-"""At BUMP_STEP a second from here, revisions stay below 2^53 until 2053, so jq and Prometheus still read them exactly."""
+_RATE = 100_000
+"""Revisions for each second since _EPOCH. No cluster writes that fast, and it stays below MAX_LUA_REVISION until 2056."""
+_FIRST_RATE = 10_000_000
+"""The rate of version 0.2.0, which gave revisions of 15 digits."""
+MAX_LUA_REVISION = 10**14 - 1
+"""LuaJIT and lua-cjson write 14 significant digits, so above this a client such as APISIX watches the wrong revision."""
 
 
-def bump_for(survey: Survey, revision: int, run: str = "") -> int:
+def bump_for(survey: Survey, revision: int, run: str = "", *, journaled: int = 0) -> int:
     """Return the bump that takes data at `revision` (0 if unknown) far beyond every revision that a client has seen.
 
-    The new revision is BUMP_STEP for each second between _EPOCH and the run's start. No cluster writes that fast, so a
-    later bump lands above an earlier one even if no disk remembers it. The run's id gives the time, so the amount is the
-    same after the prompt, in a saved plan and in a resumed run. If that clock is behind what the nodes show, or there is
-    no `run`, the bump is a multiple of BUMP that passes what they show.
+    The new revision follows the clock, so a later bump lands above an earlier one even if nothing remembers that. The run's
+    id gives the time, so the amount is the same after the prompt, in a saved plan and in a resumed run. The bump also
+    passes what the nodes show and `journaled`, the highest revision in this bastion's journals.
     """
-    seen, started = max([revision, *_handed_out(survey)]), started_at(run)
+    served = highest_served(survey, revision, journaled)
+    started = started_at(run)
     if started is not None:
-        by_clock = BUMP_STEP * (int((started - _EPOCH).total_seconds()) - (revision or seen) // BUMP_STEP)
-        if (revision or seen) + by_clock > seen + BUMP_STEP // 2:
-            return by_clock
-    return BUMP * (1 + (seen - revision + BUMP // 2) // BUMP)
+        # A cluster that is on the first rate may have been raised by it again since the last record.
+        rate = _FIRST_RATE if served > MAX_LUA_REVISION else _RATE
+        clock = rate * int((started - _EPOCH).total_seconds())
+        if clock + BUMP > served:
+            start = revision or highest_served(survey)
+            by_clock = BUMP_STEP * (clock // BUMP_STEP - start // BUMP_STEP)
+            # Runs in quick succession get ahead of the clock. Small steps let it catch up within minutes.
+            return max(by_clock, _passing(served - start, BUMP_STEP))
+    return _passing(served - revision, BUMP)
+
+
+def _passing(gap: int, unit: int) -> int:
+    """Return the smallest multiple of `unit` that exceeds `gap` by more than half a unit."""
+    return unit * (1 + (gap + unit // 2) // unit)
+
+
+def highest_served(survey: Survey, *known: int) -> int:
+    """Return the highest revision that clients may have seen, as far as the nodes and `known` show it."""
+    return max([0, *known, *_handed_out(survey)])
 
 
 def _handed_out(survey: Survey) -> Iterator[int]:

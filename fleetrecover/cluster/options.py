@@ -45,3 +45,5 @@ class RecoverOptions:
     image: str = field(default="", kw_only=True)  # the image for that instance
     always_learners: bool = False  # as in plans that earlier releases saved; see `planning.join.joins_as_learner`
     saved_bump: int = 0  # the bump of the saved plan that is run
+    bump: int = field(default=0, kw_only=True)  # the amount of --bump-revision; 0 lets the plan choose
+    journaled_revision: int = field(default=0, kw_only=True)  # the highest that this bastion's earlier runs have served

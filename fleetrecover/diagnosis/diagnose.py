@@ -21,7 +21,7 @@ from fleetrecover.cluster.run_data import adopted
 from fleetrecover.cluster.runs import can_undo, find_open_run
 from fleetrecover.diagnosis.data_advice import run_against
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity, ranked
-from fleetrecover.diagnosis.quorum_held import with_quorum
+from fleetrecover.diagnosis.quorum_held import rebuilt_for_clients, with_quorum
 from fleetrecover.diagnosis.quorum_lost import without_quorum
 from fleetrecover.diagnosis.result import Diagnosis, Verdict, blocked
 from fleetrecover.diagnosis.rules import damage, distributions, hosts, instances, runs, versions
@@ -50,11 +50,21 @@ def diagnose(survey: Survey, wish: RecoverOptions) -> Diagnosis:
     while more := _given_up(without_data_of(survey, given_up), shown, wish.survivor):
         given_up += more
         shown = found = _giving_up(survey, _judge(without_data_of(survey, given_up), wish), given_up)
+    if _strands_clients(survey, found) and not wish.keep_revision:
+        found = _giving_up(survey, rebuilt_for_clients(survey, wish, found), given_up)
     # Every suggested command repeats `--dead`, so that the operator is not asked for it again.
     dead = _dead_arguments(wish)
     findings = tuple(_declaring(each, dead) for each in found.findings)
     cause = _declaring(found.cause, dead) if found.cause is not None else None
     return replace(found, findings=findings, cause=cause, options=_options(wish))
+
+
+def _strands_clients(survey: Survey, found: Diagnosis) -> bool:
+    """Return whether a repair would give up a side whose clients watch revisions of another history."""
+    # A run that has moved data must be finished as it began.
+    if found.remedy is not Remedy.REPAIR or (found.open_run is not None and found.open_run.pinned):
+        return False
+    return any(node.name in found.given_up and Replica.of(node).has_revisions for node in survey.healthy)
 
 
 def _given_up_by_run(survey: Survey, wish: RecoverOptions) -> tuple[str, ...]:
@@ -106,7 +116,7 @@ def _giving_up(survey: Survey, found: Diagnosis, hosts: tuple[str, ...]) -> Diag
     choice = found.choice
     if choice is not None:
         loses = "" if side.empty else _("the data of {hosts}", hosts=side.names)
-        choice = replace(choice, proof=ProofKind.BEST, loses=loses or choice.loses)
+        choice = replace(choice, proof=ProofKind.BEST, loses=loses or choice.loses, forked=not side.empty)
     findings = ranked([SIDE_GIVEN_UP.on(None, side=side.told()), *found.findings])
     return replace(found, choice=choice, findings=findings, given_up=hosts)
 
@@ -121,7 +131,9 @@ def _options(wish: RecoverOptions) -> str:
     """Return the options that a command needs to act on this diagnosis."""
     dead = "".join(f" --dead {quote(word)}" for word in _dead_arguments(wish))
     salvage = (f" --base {quote(wish.base)}" if wish.base else "") + (" --accept-damage" if wish.accept_damage else "")
-    return dead + salvage + (f" --survivor {quote(wish.survivor)}" if wish.survivor else "")
+    survivor = f" --survivor {quote(wish.survivor)}" if wish.survivor else ""
+    bump = f" --bump-revision {wish.bump}" if wish.bump else ""
+    return dead + salvage + survivor + bump
 
 
 def _declaring(finding: Finding, dead: tuple[str, ...]) -> Finding:

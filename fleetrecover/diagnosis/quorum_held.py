@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from shlex import quote
 
 from fleetrecover.cluster.alarms import CORRUPT, NOSPACE, alarms_of
-from fleetrecover.cluster.histories import ahead_of_cluster, by_cluster, discarded_by_run
+from fleetrecover.cluster.histories import ahead_of_cluster, by_cluster, discarded_by_run, without_data_of
 from fleetrecover.cluster.instances import in_place, renamed
 from fleetrecover.cluster.members import ClusterMember, live_seats
 from fleetrecover.cluster.options import RecoverOptions, Remedy
@@ -18,11 +19,19 @@ from fleetrecover.diagnosis.result import Diagnosis, Verdict, blocked
 from fleetrecover.diagnosis.rules.damage import undecided_content
 from fleetrecover.diagnosis.rules.histories import ahead_of_cluster_finding, between, wiped_cluster_finding
 from fleetrecover.diagnosis.rules.members import SPLIT_BRAIN, membership_findings, other_quorum, returned_findings
-from fleetrecover.diagnosis.rules.reachability import NO_SURVIVOR, unreachable_survivor_finding, validate_options
+from fleetrecover.diagnosis.rules.reachability import (
+    NO_SURVIVOR,
+    unaccounted_finding,
+    unreachable_survivor_finding,
+    validate_options,
+)
 from fleetrecover.diagnosis.rules.replicas import restarted_wal_finding, unlogged_finding
 from fleetrecover.diagnosis.rules.runs import BACKUPS_REMAIN, restore_open, run_finding
+from fleetrecover.diagnosis.suggestions import recover_from
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import N_, _, joined
+from fleetrecover.survivor.accounting import unaccounted
+from fleetrecover.survivor.choice import Choice, ProofKind
 
 NO_MEMBER_LIST = FindingType(
     "no-member-list", Severity.ERROR, N_("no healthy member returned a member list"), N_("check again in a minute")
@@ -99,6 +108,41 @@ def _with_remedy(
         message=joined("; ", (finding.message for finding in ranked(degrading)[:3])),
     )
     return Diagnosis(Verdict.DEGRADED, remedy, known, ranked(found), open_run=run, why=why)
+
+
+def rebuilt_for_clients(survey: Survey, wish: RecoverOptions, repair: Diagnosis) -> Diagnosis:
+    """Turn a repair that gives up a serving side into a rebuild from `--survivor`, which raises the revision above both.
+
+    etcd cannot raise the revision while it runs. The logs are compared after the fence, when they have stopped growing.
+    """
+    assert wish.survivor is not None
+    away = unaccounted(without_data_of(survey, repair.given_up), wish, repair.seats)
+    if away:  # a voter that is not stopped could go on with the old cluster
+        command = f"recover --survivor {quote(wish.survivor)}"
+        cause = unaccounted_finding(survey, away, repair.seats, dead=wish.dead, command=command)
+        return blocked(cause, repair.seats, None, list(repair.findings), repair.open_run)
+    kept = [node.name for node in survey.healthy if node.name not in repair.given_up and not node.damage]
+    # --survivor names the side. A member of it that is down lacks the writes since then.
+    if wish.survivor not in kept:
+        cause = _SURVIVOR_NOT_SERVING.on(wish.survivor, choose=recover_from(kept[0]))
+        return blocked(cause, repair.seats, None, list(repair.findings), repair.open_run)
+    choice = Choice(
+        survivor=wish.survivor,
+        why=_("named with --survivor"),
+        proof=ProofKind.BEST,
+        logs_needed=repair.quorum,
+        logs_read=len(kept),
+        voters=len(repair.voters),
+        missing=(),
+        ranking=(wish.survivor,),
+        overridden=True,
+    )
+    return replace(repair, remedy=Remedy.RESET, choice=choice)
+
+
+_SURVIVOR_NOT_SERVING = NO_SURVIVOR.variant(
+    N_("{node} is not healthy, and may lack the latest writes of its side"), N_("name a healthy member: `{choose}`")
+)
 
 
 def frees_space(survey: Survey) -> bool:

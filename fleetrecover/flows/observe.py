@@ -32,6 +32,7 @@ from fleetrecover.planning.methods.estimates import BULK, Link
 from fleetrecover.planning.methods.routes import data_size
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
+from fleetrecover.records.journal import journaled_revision
 from fleetrecover.snapshots import advice
 from fleetrecover.snapshots.fuller import with_fuller_snapshots
 from fleetrecover.survey.collect import take_survey
@@ -77,6 +78,9 @@ def look(
         finder = _finder(means.fleet, means.transport, wish, means.events if run is None else None)
         diagnosis = replace(diagnosis, definition=survivor_definition(survey, diagnosis, finder))
         work = look_at_work_dir(means, wish, survey, diagnosis)
+        if diagnosis.remedy is Remedy.RESET:
+            current = diagnosis.open_run.run if diagnosis.open_run else run
+            wish = replace(wish, journaled_revision=journaled_revision(means.fleet.cluster, current))
         return planned(
             survey, diagnosis, wish, run or new_run(survey), work=work, link=link_for(means, survey, diagnosis)
         )

@@ -37,7 +37,7 @@ from fleetrecover.flows.observe import RecoverEnvironment, concluded, look
 from fleetrecover.flows.salvage import assemble
 from fleetrecover.flows.session import Flow, NothingToDo, Observation, RunHandle, carry_out, hold_nodes
 from fleetrecover.language import _, counted, formatted, joined
-from fleetrecover.planning.agreement import check_agreement
+from fleetrecover.planning.agreement import check_agreement, check_caught_up
 from fleetrecover.planning.alarms import stale_clients_warning
 from fleetrecover.planning.conclusion import (
     LEFT_OUT,
@@ -259,14 +259,21 @@ def drop_dead_holds(means: RecoverEnvironment, survey: Survey) -> None:
 # --- the run ---
 
 
-def _apply_fence(driver: Driver, fence: Stage, given_up: Sequence[str]) -> None:
-    """Stop the side that is given up last. Otherwise a kept member could be elected there and overwrite its data."""
-    kept_side = fence.without(given_up)
-    other_side = fence.without({step.node for step in fence.steps} - set(given_up))
-    if kept_side is not None:
-        driver.stage(kept_side)
-    if other_side is not None:
-        driver.stage(replace(other_side, title=_("Stop the side that is given up")))
+def _apply_fence(driver: Driver, fence: Stage, given_up: Sequence[str], serving_survivor: str | None) -> None:
+    """Stop the side that is given up last. Otherwise a kept member could be elected there and overwrite its data.
+
+    A survivor that still serves is stopped after the rest of its side, so that they commit nothing without it.
+    """
+    hosts = {step.node for step in fence.steps}
+    turns = (
+        (fence.title, hosts - {serving_survivor, *given_up}),
+        (_("Stop the survivor"), hosts & {serving_survivor}),
+        (_("Stop the side that is given up"), set(given_up)),
+    )
+    for title, stopped in turns:
+        stage = fence.without(hosts - stopped)
+        if stage is not None:
+            driver.stage(replace(stage, title=title))
 
 
 @dataclass
@@ -297,8 +304,11 @@ class _Run:
             choice = diagnosis.choice or choice
         fence = plan.stage("fence")
         if fence is not None:
-            _apply_fence(self.driver_for(survey, plan), fence, plan.given_up)
+            serving_survivor = next((node.name for node in survey.healthy if node.name == plan.survivor), None)
+            _apply_fence(self.driver_for(survey, plan), fence, plan.given_up, serving_survivor)
             survey, diagnosis, plan = self.after_fence(plan, choice)
+            if serving_survivor is not None:
+                check_caught_up(survey, serving_survivor, plan.given_up)
             choice = diagnosis.choice or choice
 
         self.method = plan.method.name if plan.method else None

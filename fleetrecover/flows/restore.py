@@ -69,6 +69,7 @@ from fleetrecover.planning.restore_inputs import KIND, ChosenSnapshot, RestoreIn
 from fleetrecover.planning.restore_preflight import check_accounted
 from fleetrecover.planning.units import HOLD, TOUCHING
 from fleetrecover.records.documents import stages_document
+from fleetrecover.records.journal import journaled_revision
 from fleetrecover.records.results import StepResult
 from fleetrecover.remote import look_at
 from fleetrecover.runtime import manual, runtime_of
@@ -118,6 +119,7 @@ class RestoreOptions:
     image: str = ""
     at: Moment | None = None
     accept_missing_keys: bool = False
+    bump: int = 0  # by how much to raise the revision; 0 lets the plan choose
 
 
 @dataclass(frozen=True)
@@ -294,6 +296,8 @@ class _Looker:
             open_run=under_way,
             replace_living=self.wanted.replace_living,
             other_cluster=self.wanted.other_cluster,
+            bump=self.wanted.bump,
+            journaled_revision=journaled_revision(survey.fleet.cluster, mine.run if mine else run),
         )
         check_accounted(survey, situation)
         return replace(situation, definitions=self.new_definitions(survey, diagnosis.seats, dead))

@@ -2,7 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
+from fleetrecover.cluster.members import quorum
+from fleetrecover.diagnosis.suggestions import recover_from
 from fleetrecover.errors import StoppedPartWay
+from fleetrecover.facts import Survey
 from fleetrecover.language import _, joined
 from fleetrecover.planning.plan import Plan
 from fleetrecover.steps import OpenRun
@@ -57,6 +62,23 @@ def check_agreement(agreed: Plan, choice: Choice | None, fresh: Plan | None, jud
             hint=_("stop whatever starts etcd (Rancher, RKE, a kubelet, cron), then run the same command again"),
         )
     return fresh
+
+
+def check_caught_up(survey: Survey, survivor: str, given_up: Collection[str]) -> None:
+    """Raise StoppedPartWay if the survivor's side, which served until the fence, may have committed writes without it."""
+    logs = {node.name: node.log for node in survey.nodes if node.log is not None and node.name not in given_up}
+    own = logs[survivor]
+    ahead = [name for name, log in logs.items() if log.last > own.last]
+    if len(ahead) >= quorum(len(own.configuration_at_end.voters)):
+        best = max(ahead, key=lambda name: logs[name].last)
+        raise StoppedPartWay(
+            _(
+                "{survivor} lacks the last writes of {others}. etcd is stopped, and no data was moved",
+                survivor=survivor,
+                others=", ".join(ahead),
+            ),
+            hint=f"`{recover_from(best)}`",
+        )
 
 
 def _why_not(choice: Choice) -> str:

@@ -74,6 +74,8 @@ def basis(survey: Survey, plan: Plan) -> Basis:
         ("", _("the method")): plan.method.name if plan.method is not None else "none",
         ("", _("declared dead")): ", ".join(sorted(plan.dead)) or "none",
     }
+    if plan.revision is not None and plan.revision.requested:
+        found["", "--bump-revision"] = plan.revision.bump
     for node in survey.nodes:
         found |= {(node.name, what): value for what, value in _node(node, plan).items()}
     for position, step in enumerate(step for step in plan.steps if not _needs_no_confirmation(survey, step)):
@@ -101,7 +103,7 @@ def _node(node: NodeFacts, plan: Plan) -> dict[str, str]:
     }
     if node.name in plan.given_up:
         found["its log"] = _("given up")  # clients may still write to it, so the end of its log keeps moving
-    elif node.log is not None and plan.remedy not in (Remedy.REPAIR, Remedy.FINISH):
+    elif node.log is not None and not node.healthy and plan.remedy not in (Remedy.REPAIR, Remedy.FINISH):
         end = node.log.last
         found["its log"] = _(
             "of member {node_id:x}, to term {term}, index {index}",
@@ -162,7 +164,7 @@ def _step(survey: Survey, step: s.Step) -> str:
             return f"{name} on {step.node} from {step.pair.base.label}"
         case s.AdoptSeed():
             return f"{name} on {step.node} as {step.member_id:x}"
-        case s.RaiseCommit():
+        case s.RaiseCommit() if not survey.node(step.node).healthy:
             return f"{name} on {step.node} to term {step.term}, index {step.last}"
     return f"{name} on {step.node}"
 

@@ -46,6 +46,7 @@ class RevisionChange:
 
     action: RevisionAction
     bump: int = 0
+    requested: bool = field(default=False, kw_only=True)  # the operator chose the amount
 
 
 @dataclass(frozen=True)

@@ -29,9 +29,9 @@ from fleetrecover.planning.join import joiner_definition
 from fleetrecover.planning.methods.estimates import Link
 from fleetrecover.planning.methods.registry import REGISTRY
 from fleetrecover.planning.methods.selection import choose_method
-from fleetrecover.planning.plan import LeftOutReason, Plan
+from fleetrecover.planning.plan import LeftOutReason, Plan, RevisionAction, RevisionChange
 from fleetrecover.planning.repair import repair_stages
-from fleetrecover.planning.revision import decide_revision, restart_clients
+from fleetrecover.planning.revision import decide_revision, note_unused_amount, restart_clients
 from fleetrecover.planning.run_record import needs_closing, recovery_manifest
 from fleetrecover.planning.start import start_stages
 from fleetrecover.planning.units import units_of_plan
@@ -58,6 +58,8 @@ def make_plan(
     if diagnosis.remedy is Remedy.BLOCKED:
         raise Refused(diagnosis.why)
     seen, survey = survey, without_data_of(survey, diagnosis.given_up)
+    if diagnosis.remedy is Remedy.RESET and survey.healthy:
+        survey = replace(survey, nodes=tuple(map(_as_if_fenced, survey.nodes)))
     wish = resolved(survey, wish)
     for node in survey.nodes:
         rt = runtime_of(survey.fleet, node.host)
@@ -84,6 +86,16 @@ def make_plan(
     return plan
 
 
+def _as_if_fenced(node: NodeFacts) -> NodeFacts:
+    """Return a serving member as the stages after the fence will find it. They are planned again from its final files."""
+    if node.serves is None:
+        return node
+    db = node.db
+    if db is not None and node.log is not None:  # it has applied more entries since its WAL was read
+        db = replace(db, consistent_index=min(db.consistent_index, node.log.last.index))
+    return replace(node, status=replace(node.serves, healthy=False), db=db)
+
+
 def definition_like(survey: Survey, node: NodeFacts, model: NodeFacts) -> Definition:
     """Return a definition for a host without etcd, adapted from `model`'s. Raises Unsupported if that cannot be
     reproduced.
@@ -99,6 +111,7 @@ def build_plan(ctx: PlanContext, diagnosis: Diagnosis, seen: Survey | None = Non
     `seen` still has the sides that are given up, because the new revision has to be above theirs too.
     """
     stages, joins = _remedy_stages(ctx, diagnosis, seen)
+    note_unused_amount(ctx, ctx.bump)
     closing = None
     if ctx.remedy is not Remedy.NONE:
         stages = with_space_freed(ctx, _with_units(ctx, creating_instance(ctx, stages)), joins)
@@ -150,6 +163,8 @@ def _remedy_stages(ctx: PlanContext, diagnosis: Diagnosis, seen: Survey | None) 
             raise refusals[0]
         return method.stages(ctx)
     ctx.revision = decide_revision(ctx, None)
+    if ctx.revision is None and diagnosis.given_up and ctx.options.keep_revision:
+        ctx.revision = RevisionChange(RevisionAction.KEEP)
     if ctx.remedy is Remedy.START:
         return start_stages(ctx, diagnosis.startable), []
     if ctx.remedy in (Remedy.REPAIR, Remedy.FINISH):

@@ -73,6 +73,9 @@ class RestoreInputs:
     zip_keys: frozenset[str] = frozenset()
     """The snapshot's encryption keys that RKE's state file in its zip has."""
     accept_missing_keys: bool = False
+    bump: int = 0
+    journaled_revision: int = 0
+    """Both are as in `RecoverOptions`."""
 
 
 @dataclass(frozen=True)

@@ -6,7 +6,6 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from fleetrecover.cluster.alarms import DEFAULT_QUOTA
-from fleetrecover.cluster.bumps import bump_for
 from fleetrecover.cluster.instances import derived, noun_for, own_container
 from fleetrecover.cluster.members import quorum
 from fleetrecover.errors import Refused, Unsupported
@@ -18,6 +17,7 @@ from fleetrecover.planning.instances import reproducible_definition
 from fleetrecover.planning.new_hosts import Made
 from fleetrecover.planning.plan import LeftOutReason
 from fleetrecover.planning.restore_inputs import RestoreJob, is_from_other_cluster
+from fleetrecover.planning.revision import choose_bump, note_unused_amount
 from fleetrecover.runtime import runtime_of, with_flags
 
 
@@ -169,7 +169,7 @@ def revision_bump(ctx: PlanContext, job: RestoreJob) -> int:
     """Return how far the revision is raised. A resumed restore keeps what it has recorded."""
     if job.note is not None:
         return int(job.note.get("bump") or 0)
-    return bump_for(ctx.survey, job.inputs.chosen.revision, ctx.run)
+    return choose_bump(ctx, job.inputs.chosen.revision)
 
 
 def _needs_patch(job: RestoreJob, targets: Sequence[NodeFacts]) -> bool:
@@ -184,6 +184,7 @@ def _needs_patch(job: RestoreJob, targets: Sequence[NodeFacts]) -> bool:
 
 def add_notes(ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts], bump: int, members: set[str]) -> None:
     """Add what the operator should know before confirming."""
+    note_unused_amount(ctx, bump)
     if bump:
         ctx.notes.append(_("the revision is raised by {bump:,}, so that watchers list again", bump=bump))
     else:

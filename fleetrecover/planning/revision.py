@@ -6,9 +6,10 @@ revision and sends neither events nor an error. So the revision is raised whenev
 
 from __future__ import annotations
 
-from fleetrecover.cluster.bumps import bump_for
+from fleetrecover.cluster.bumps import MAX_LUA_REVISION, bump_for, highest_served
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.facts import NodeFacts, RunDir
+from fleetrecover.language import _
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.plan import RevisionAction, RevisionChange
 from fleetrecover.steps import StartNeighbours, Step, StopNeighbours
@@ -28,17 +29,52 @@ def decide_revision(ctx: PlanContext, choice: Choice | None) -> RevisionChange |
     if final and made:
         return RevisionChange(RevisionAction.RAISE, made)
     # Once data has been moved, the logs in place no longer show what was proven when the run began.
-    if (recorded == 0) if recorded is not None else _is_complete(choice):
+    complete = recorded == 0 if recorded is not None else _is_complete(choice)
+    requested = bool(ctx.options.bump) and recorded is None and not final
+    if complete and not requested:
         return RevisionChange(RevisionAction.NONE)
     if ctx.options.keep_revision:
         return RevisionChange(RevisionAction.KEEP)
     if final:
         return RevisionChange(RevisionAction.RESTART)
+    if recorded:
+        return RevisionChange(RevisionAction.RAISE, recorded)
     db = ctx.survivor_node.db
-    revision = db.revision if db is not None else 0
+    bump = choose_bump(ctx, db.revision if db is not None else 0)
+    return RevisionChange(RevisionAction.RAISE, bump, requested=requested)
+
+
+def choose_bump(ctx: PlanContext, revision: int) -> int:
+    """Return by how much a new run raises data at `revision`. Adds a note if clients will have trouble with the result."""
+    options = ctx.options
     # A plan that an earlier release saved has a bump without the clock. It keeps that, unless a later run has used it.
-    run = "" if ctx.options.saved_bump == bump_for(ctx.survey, revision) else ctx.run
-    return RevisionChange(RevisionAction.RAISE, recorded or bump_for(ctx.survey, revision, run))
+    without_clock = bump_for(ctx.survey, revision, journaled=options.journaled_revision)
+    if options.bump:
+        bump = options.bump
+    elif options.saved_bump == without_clock:
+        bump = without_clock
+    else:
+        bump = bump_for(ctx.survey, revision, ctx.run, journaled=options.journaled_revision)
+    served = highest_served(ctx.survey, options.journaled_revision)
+    if options.bump and revision + bump <= served:
+        ctx.notes.append(
+            _(
+                "clients have seen revision {served:,}, and --bump-revision does not pass it. Restart every client that "
+                "watches, or it will miss writes without an error",
+                served=served,
+            )
+        )
+    if revision + bump > MAX_LUA_REVISION:
+        ctx.notes.append(
+            _("the revision will have more than 14 digits, so clients in Lua, such as APISIX, miss writes")
+        )
+    return bump
+
+
+def note_unused_amount(ctx: PlanContext, bump: int) -> None:
+    """Add a note if `bump`, the plan's, is not the amount of --bump-revision."""
+    if ctx.options.bump not in (0, bump):
+        ctx.notes.append(_("--bump-revision has no effect: it applies only to a new run that rebuilds the cluster"))
 
 
 def restart_clients(ctx: PlanContext, node: NodeFacts) -> list[Step]:

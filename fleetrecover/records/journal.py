@@ -141,6 +141,37 @@ def past_runs(directory: Path | None = None) -> Iterator[PastRun]:
         yield summary(path)
 
 
+def journaled_revision(cluster: str, current: str | None = None) -> int:
+    """Return the highest revision that runs other than `current` may have given to a cluster's clients; 0 if none has."""
+    highest = 0
+    for path in sorted((state_directory() / cluster).glob("*.jsonl")):
+        if path.stem == current:
+            continue
+        try:
+            events = read_events(path)
+        except InputError:
+            continue  # a damaged journal must not block a recovery; `runs` reports it
+        bump = 0
+        for event in events:
+            # A restore stores these values in the event, and a recovery in its plan and its report.
+            if event.get("event") == "begin":
+                bump = _number(event, "bump") or _number(event, "plan", "revision", "bump")
+                highest = max(highest, _number(event, "revision") + bump)
+            after = _number(event, "revision_after") or _number(event, "report", "revision_after")
+            highest = max(highest, after)
+            # A bump ends below the earlier ones only if the operator chose its amount. That choice stands.
+            if bump and after and event.get("outcome") in ("recovered", "restored"):
+                highest = after
+    return highest
+
+
+def _number(document: Any, *keys: str) -> int:
+    """Return the integer at this path in a document; 0 if there is none."""
+    for key in keys:
+        document = document.get(key) if isinstance(document, dict) else None
+    return document if isinstance(document, int) else 0
+
+
 def runs_document(runs: Iterable[PastRun]) -> dict[str, Any]:
     """Return the document of `runs --json`."""
     names = ("run", "cluster", "command", "started", "ended", "outcome", "survivor")

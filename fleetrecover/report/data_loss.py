@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from fleetrecover.cluster.histories import discarded_for_survivor
 from fleetrecover.cluster.options import Remedy
+from fleetrecover.cluster.replica import Replica
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.rules.replicas import POSSIBLE_LOSS
 from fleetrecover.facts import NodeFacts, Survey
@@ -21,8 +23,9 @@ def rests_on_survivor(diagnosis: Diagnosis) -> bool:
 def data_loss(survey: Survey, diagnosis: Diagnosis) -> list[str]:
     """Return the result first, then one sentence for each fact behind it."""
     choice = diagnosis.choice
-    if survey.content_hashes and (replaced := [node for node in survey.healthy if node.damage]):
-        return [_("yes (you chose the survivor)"), *_other_content(survey, replaced)]
+    replaced = _replaced_by_choice(survey, diagnosis)
+    if replaced:
+        return [_("yes (you chose the survivor)"), *_other_content(survey, diagnosis, replaced)]
     rests = choice is not None and rests_on_survivor(diagnosis)
     window = loss_window(choice if rests else None, survey, diagnosis.seats)
     possible = _("possible (best available, not proven complete)")
@@ -39,11 +42,23 @@ def data_loss(survey: Survey, diagnosis: Diagnosis) -> list[str]:
     return [result, *chosen, *_damage(choice), window.text, *_reasons(survey, diagnosis, choice)]
 
 
-def _other_content(survey: Survey, replaced: Sequence[NodeFacts]) -> list[str]:
-    lines = [_("Content that is only on {nodes} is discarded.", nodes=", ".join(node.name for node in replaced))]
-    highest = max(said.revision for said in survey.serving)
-    kept = max(node.status.revision for node in survey.healthy if node.status and not node.damage)
-    if kept < highest:
+def _replaced_by_choice(survey: Survey, diagnosis: Diagnosis) -> list[NodeFacts]:
+    """Return the nodes with data that `--survivor` gives up for that of a serving cluster."""
+    if survey.content_hashes:
+        return [node for node in survey.healthy if node.damage]
+    kept = [node.name for node in survey.healthy if node.name not in diagnosis.given_up]
+    if not kept or diagnosis.remedy not in (Remedy.REPAIR, Remedy.RESET):
+        return []
+    hosts = {*diagnosis.given_up, *discarded_for_survivor(survey, kept[0])}
+    return [node for node in survey.nodes if node.name in hosts and Replica.of(node).has_revisions]
+
+
+def _other_content(survey: Survey, diagnosis: Diagnosis, replaced: Sequence[NodeFacts]) -> list[str]:
+    names = [node.name for node in replaced]
+    lines = [_("Content that is only on {nodes} is discarded.", nodes=", ".join(names))]
+    highest = max(Replica.of(node).revision or 0 for node in replaced)
+    kept = max(node.status.revision for node in survey.healthy if node.status and node.name not in names)
+    if kept < highest and diagnosis.remedy is not Remedy.RESET:
         lines.append(
             _(
                 "The revision goes down from {highest} to {kept}. Restart etcd's clients afterwards.",

@@ -19,6 +19,8 @@ def revision_summary(change: RevisionChange) -> str:
 def revision_details(change: RevisionChange) -> str:
     """Return the decision with its reason, for a plan."""
     match change.action:
+        case RevisionAction.RAISE if change.requested:
+            return revision_summary(change)
         case RevisionAction.RAISE:
             return _(
                 "raised by {bump:,} because acknowledged writes may be missing. Older revisions are marked compacted, "

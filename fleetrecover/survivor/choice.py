@@ -104,6 +104,7 @@ class Choice:
     damage: tuple[
         str, ...
     ] = ()  # what may be missing because the survivor's files are damaged; also part of `may_miss`
+    forked: bool = False  # a diverged side is given up, whose writes may be older than the survivor's last
 
 
 @dataclass(frozen=True)

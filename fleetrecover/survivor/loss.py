@@ -73,7 +73,7 @@ def loss_window(choice: Choice | None, survey: Survey, members: Sequence[Cluster
         return None if manifest.bump == 0 else recorded
     if choice is None or (choice.proof is ProofKind.COMPLETE and not choice.loses):
         return None
-    start = _start(survey, survey.node(choice.survivor))
+    start = None if choice.forked else _start(survey, survey.node(choice.survivor))
     if manifest is not None and (manifest.survivor, manifest.loss_start) == (choice.survivor, start):
         return recorded
     stopped = _last_stop(survey, missing, members)

@@ -13,6 +13,7 @@ from fleetrecover.cli.context import ask, environment, open_fleet, print_json, s
 from fleetrecover.cli.params import (
     AcceptDamage,
     BaseFile,
+    BumpRevision,
     Dead,
     From,
     Image,
@@ -157,6 +158,7 @@ def plan(
     accept_damage: AcceptDamage = False,
     like: Like = None,
     image: Image = "",
+    bump_revision: BumpRevision = None,
 ) -> None:
     """Show every step of the recovery with its exact commands (read only)."""
     from fleetrecover.flows.losses import losses_of_choice
@@ -173,6 +175,7 @@ def plan(
         accept_damage=accept_damage,
         like=like,
         image=image,
+        bump_revision=bump_revision,
     )
     if origin is not None:
         from fleetrecover.cli.offline import plan_file
@@ -198,11 +201,12 @@ def _print_and_save(found: Survey, diagnosis: Diagnosis, made: Plan, output: Pat
     document = plan_document(found, diagnosis, made)
     if output is not None:
         write_private(output, plan_text(document))
+        argument = shlex.quote(str(output)) + diagnosis.options
         say(
             _(
                 "saved to {output}; `fleetrecover recover --plan {argument}` runs exactly this plan",
                 output=output,
-                argument=shlex.quote(str(output)),
+                argument=argument,
             )
         )
     if settings.json:
@@ -250,6 +254,7 @@ def recover(
     accept_damage: AcceptDamage = False,
     like: Like = None,
     image: Image = "",
+    bump_revision: BumpRevision = None,
 ) -> None:
     """Recover the cluster. Run it again to resume."""
     if dry_run:
@@ -268,6 +273,7 @@ def recover(
             accept_damage=accept_damage,
             like=like,
             image=image,
+            bump_revision=bump_revision,
         )
         return
     agreed = _saved_plan(plan_file) if plan_file else None
@@ -286,6 +292,7 @@ def recover(
         accept_damage=accept_damage,
         like=like,
         image=image,
+        bump_revision=bump_revision,
     )
     _recover(wish, agreed, yes)
 

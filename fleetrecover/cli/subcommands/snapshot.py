@@ -11,7 +11,7 @@ import typer
 
 from fleetrecover.cli.context import ask, moment_of, open_fleet, planned, print_json, say, settings
 from fleetrecover.cli.group import CommandGroup
-from fleetrecover.cli.params import At, Dead, Yes, recover_options
+from fleetrecover.cli.params import At, BumpRevision, Dead, Yes, recover_options
 from fleetrecover.errors import Degraded, InputError, Refused, Undetermined, UsageError
 from fleetrecover.language import _, counted, formatted, joined, ngettext
 
@@ -162,6 +162,7 @@ def restore(
     dry_run: Annotated[
         bool, typer.Option("--dry-run", help=_("Check the snapshot and show the plan, but change nothing."))
     ] = False,
+    bump_revision: BumpRevision = None,
 ) -> None:
     """Test a snapshot in isolation, then restore it on all nodes. Run it again to resume."""
     from fleetrecover.flows.restore import RestoreEnvironment, RestoreOptions, preview
@@ -179,6 +180,7 @@ def restore(
         image,
         at=moment_of(at, "--at"),
         accept_missing_keys=accept_missing_keys,
+        bump=bump_revision or 0,
     )
     with open_fleet() as (fleet, transport):
 
