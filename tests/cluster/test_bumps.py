@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shutil
+from contextlib import closing
 from dataclasses import replace
 
 import pytest
@@ -9,6 +11,8 @@ import pytest
 from fleetrecover.cluster.bumps import BUMP, bump_for, rewound, skipped, without_bumps
 from fleetrecover.cluster.histories import History, best_history
 from fleetrecover.facts import Proof, Restored, RunDir, RunManifest, Survey
+from fleetrecover.records.journal import Journal, journaled_revision
+from tests.compat.stored import STORED
 from tests.fakes.logs import log
 from tests.fakes.surveys import database, node, survey
 
@@ -55,8 +59,8 @@ def test_a_member_that_returns_with_the_lost_writes_is_ahead_of_the_bumped_clust
 
 def test_a_later_bump_lands_higher_although_no_disk_remembers_the_first() -> None:
     first = 604 + bump_for(survey(node(1, db=database(604))), 604, "r20270301T100000Z-aaaa")
-    second = 269 + bump_for(survey(node(1)), 269, "r20270301T100002Z-bbbb")
-    assert first + 1_000_000 < second < 2**53
+    second = 269 + bump_for(survey(node(1)), 269, "r20270301T100140Z-bbbb")
+    assert first + 1_000_000 < second < 10**14
     assert without_bumps(first - 269) == 604 - 269
 
 
@@ -66,3 +70,33 @@ def test_a_bump_stays_on_the_clock_unless_that_is_behind(revision: int) -> None:
     seen, data = survey(node(1, db=database(first))), revision or first
     assert 0 < data + bump_for(seen, revision, "r20270301T100100Z-bbbb") - first < BUMP
     assert data + bump_for(seen, revision, "r20260101T000000Z-bbbb") > first + BUMP // 2
+
+
+def test_the_revision_keeps_to_fourteen_digits_for_thirty_years() -> None:
+    assert 269 + bump_for(survey(node(1)), 269, "r20560101T000000Z-aaaa") < 10**14
+
+
+def test_a_bump_in_the_same_second_passes_the_journal_and_the_clock_catches_up() -> None:
+    run, empty = "r20270301T100000Z-aaaa", survey(node(1))
+    first = 604 + bump_for(empty, 604, run)
+    second = 269 + bump_for(empty, 269, run, journaled=first)
+    assert first + 1_000_000 < second < 269 + bump_for(empty, 269, "r20270301T100500Z-aaaa")
+
+
+def test_fifteen_digits_are_not_lowered_if_a_node_the_snapshot_or_a_journal_shows_them() -> None:
+    raised, run, empty = 626_752_030_000_001, "r20270301T100000Z-aaaa", survey(node(1))
+    unrecorded = raised + 30 * 86_400 * 10_000_000  # by the same version, a month later
+    assert 269 + bump_for(survey(node(1, db=database(raised))), 269, run) > unrecorded
+    assert raised + bump_for(empty, raised, run) > unrecorded
+    assert 269 + bump_for(empty, 269, run, journaled=raised) > unrecorded
+
+
+def test_the_journals_of_a_release_show_its_bump_until_the_operator_lowers_it(tmp_path, monkeypatch) -> None:
+    monkeypatch.setenv("FLEETRECOVER_STATE", str(shutil.copytree(STORED / "38834798/state", tmp_path / "state")))
+    (tmp_path / "state/compat/r0.jsonl").write_text("damaged\n\n\n")
+    assert (journaled_revision("compat"), journaled_revision("other")) == (626_752_360_000_001, 0)
+    with closing(Journal.open("compat", "r20270301T100000Z-aaaa")) as journal:
+        journal.write("begin", revision=5, bump=1000)
+        assert journaled_revision("compat") == 626_752_360_000_001
+        journal.write("end", outcome="restored", revision_after=1005)
+    assert journaled_revision("compat") == 1005

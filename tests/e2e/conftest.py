@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Iterator
+from contextlib import ExitStack
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -12,7 +14,10 @@ from fleetrecover.lab import Lab
 from fleetrecover.lab.gobuild import NoGo
 from fleetrecover.lab.image import etcd_image
 from fleetrecover.lab.layout import base_directory
-from tests.e2e.tool import Tool, end_started
+from tests.e2e.proxy import Line, proxied
+from tests.e2e.snapshots import restored, saved
+from tests.e2e.tool import Tool, end_started, inventory
+from tests.e2e.work import Work
 
 Fleet = Callable[..., tuple[Lab, Tool]]
 
@@ -91,3 +96,29 @@ def fleet(labs: dict[str, Lab], tmp_path: Path) -> Iterator[Fleet]:
 
     yield make
     end_started()
+
+
+LINK_BYTES_A_SECOND = 20_000_000 / 8
+LINK_ROUND_TRIP = 0.040
+
+
+@pytest.fixture
+def at_work(fleet: Fleet, tmp_path: Path) -> Iterator[Callable[..., tuple[Lab, Tool, Work]]]:
+    """`at_work(etcd)`: three members that serve clients, and the program on a workstation behind 20 Mbit/s and 40 ms."""
+    with ExitStack() as running:
+
+        def make(etcd: str = "3.4.23", *, once_restored: bool = True) -> tuple[Lab, Tool, Work]:
+            lab, tool = fleet(3, etcd)
+            work = Work(lab)
+            work.acknowledged |= lab.client().fill("/work/old/", 200)
+            if once_restored:
+                saved(tool, "past")
+                restored(tool, lab, "past", "--replace-living")
+            running.enter_context(work)
+            work.wait_for_writes()
+            lab.client().compact()
+            link = {"delay": LINK_ROUND_TRIP / 2, "lines": (Line(LINK_BYTES_A_SECOND), Line(LINK_BYTES_A_SECOND))}
+            relays = {host.name: running.enter_context(proxied((host.address, 22), **link))[0] for host in lab.hosts}
+            return lab, replace(tool, inventory=inventory(lab, tmp_path, {}, relays)), work
+
+        yield make

@@ -15,8 +15,9 @@ DIRECTORY = "/opt/rke/etcd-snapshots"
 
 
 def by_clock(run: str) -> int:
-    """The bump that takes a young cluster's revision to ten million for each second between 2025 and the run's start."""
-    return 10_000_000 * int((datetime.strptime(run[1:16], "%Y%m%dT%H%M%S") - datetime(2025, 1, 1)).total_seconds())
+    """A cluster's first bump: ten million for each 100 seconds between 2025 and the run's start."""
+    seconds = (datetime.strptime(run[1:16], "%Y%m%dT%H%M%S") - datetime(2025, 1, 1)).total_seconds()
+    return 10_000_000 * (int(seconds) // 100)
 
 
 def content(lab: Lab, host: str, revision: int = 0) -> dict[str, str]:

@@ -7,6 +7,7 @@ import json
 import pytest
 
 from benchmarks.faulty import Point
+from fleetrecover.cluster.bumps import BUMP_STEP
 from fleetrecover.lab import Lab
 from tests.e2e.conftest import Fleet
 from tests.e2e.faults import killed
@@ -42,15 +43,10 @@ def assert_watchers_list_again(lab: Lab, seen: int) -> None:
         assert "watch is canceled by the server" in watch.stderr  # without a bump it would wait in silence
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("method", "version"),
-    [
-        ("reseed", "3.4.23"),
-        *(
-            pytest.param(*each, marks=pytest.mark.slow)
-            for each in (("reset", "3.4.23"), ("reseed", "3.2.21"), ("reset", "3.2.21"), ("reseed", "3.6.14"))
-        ),
-    ],
+    [("reseed", "3.4.23"), ("reset", "3.4.23"), ("reseed", "3.2.21"), ("reset", "3.2.21"), ("reseed", "3.6.14")],
 )
 def test_the_revision_rises_past_what_the_lost_members_handed_out(fleet: Fleet, method: str, version: str) -> None:
     lab, tool = fleet(3, version)
@@ -136,7 +132,7 @@ def test_a_sole_member_is_bumped_once_and_further_after_an_undo(fleet: Fleet) ->
     assert "1 revision was written since the recovery" in said
     assert "the revision goes back down" in said
     again = tool.recover(lab.name).document
-    assert again["revision_after"] == own + by_clock(again["run"]) > done["revision_after"] + 1
+    assert again["revision_after"] == max(own + by_clock(again["run"]), done["revision_after"] + BUMP_STEP)
     assert_whole(lab, tool, kept)
 
 
@@ -146,17 +142,38 @@ def test_every_restore_raises_the_revision_past_the_one_before(fleet: Fleet, ver
     """3.4.23 has no --bump-revision. That of 3.5.16 would miscount a snapshot that was taken right after a bump."""
     lab, tool = fleet(3, version)
     _, own = lag_and_lose(lab)
-    tool.recover(lab.name)
+    first = tool.recover(lab.name).document["revision_after"]
     saved(tool, "bumped")
     keys = content(lab, "etcd1")
     seen = lab.client().put("/later", "x")
     words = ("snapshot", "restore", "bumped", "--replace-living")
     killed(lab, Point("RestoreAndBump", "etcd2", "bump-database"), *words)
     done = restored(tool, lab, *words[2:])
-    assert done["revision_after"] == own + by_clock(done["run"]) > seen
+    assert done["revision_after"] == max(own + by_clock(done["run"]), first + BUMP_STEP) > seen
     assert [content(lab, host.name) for host in lab.hosts] == [keys] * 3
     assert_watchers_list_again(lab, seen)
     for host in lab.hosts:  # no disk remembers the earlier bumps
         lab.shell(host.name, "docker kill etcd; rm -rf /var/lib/etcd/member /var/lib/etcd.fleetrecover")
     assert restored(tool, lab, *words[2:])["revision_after"] > done["revision_after"]
     assert_watchers_list_again(lab, done["revision_after"])
+
+
+@pytest.mark.slow
+def test_a_chosen_amount_is_exact_and_only_that_lowers_fifteen_digits(fleet: Fleet, tmp_path) -> None:
+    lab, tool = fleet(3, "3.5.16")
+    lab.client().put("/first", "x")
+    early = saved(tool, "early")["revision"]
+    _, own = lag_and_lose(lab)
+    plan, fifteen = str(tmp_path / "plan.json"), 626_752_030_000_000
+    planned = tool.run("plan", "--bump-revision", str(fifteen), "-o", plan)
+    assert "14 digits" in " ".join(planned.out.split()) and "--bump-revision" in planned.err
+    assert tool.run("recover", "--plan", plan, "--yes", lab.name).code == 20
+    done = tool.recover(lab.name, "--plan", plan, "--bump-revision", str(fifteen)).document
+    assert done["revision_after"] == own + fifteen
+    for host in lab.hosts:  # only the journal remembers it
+        lab.shell(host.name, "docker kill etcd; rm -rf /var/lib/etcd/member /var/lib/etcd.fleetrecover")
+    assert restored(tool, lab, "early")["revision_after"] > own + fifteen
+    lowered = tool.run("snapshot", "restore", "early", "--replace-living", "--bump-revision", "1000", "--yes", lab.name)
+    assert lowered.code == 0 and "Restart every client" in " ".join(lowered.err.split()), lowered.err
+    assert revision(lab) == early + 1000
+    assert tool.run("verify").code == 0

@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
+import shutil
+
 import pytest
 
+from benchmarks.faulty import Point
 from fleetrecover.lab import Lab
 from tests.e2e.conftest import Fleet
+from tests.e2e.faults import killed
 from tests.e2e.outages import (
     assert_whole,
     lose_disks,
+    lose_most,
+    power_cut,
     write_and_kill,
 )
 from tests.e2e.tool import original_containers, restart_policy, state_of, tree_hash
@@ -119,21 +125,20 @@ def test_two_members_with_their_data_are_started_not_reset(fleet: Fleet) -> None
     assert_whole(lab, tool, acknowledged)
 
 
-def test_the_same_command_again_and_a_power_cut_of_every_host_after_the_recovery(fleet: Fleet) -> None:
-    """There is nothing to do, and it says so. The flag is nowhere: the cluster comes back as it was, by itself."""
-    lab, tool = fleet(3)
-    acknowledged, _, _ = lose_disks(lab)
-    run = tool.recover(lab.name).document["run"]
+def test_a_reseed_at_work_survives_a_power_cut_and_leaves_nothing_to_do(at_work) -> None:
+    """The force flag is nowhere, and all is flushed: the cluster comes back as it was, by itself."""
+    lab, tool, work = at_work()
+    work.lose_quorum()
+    done = tool.recover(lab.name).document
+    assert (done["method"], done["revision"]["action"]) == ("reseed", "raised")
+    power_cut(lab)
+    work.assert_healthy(tool)
     before = {host.name: state_of(lab, host.name) for host in lab.hosts}
     again = tool.recover(lab.name).document
     assert (again["outcome"], again["run"]) == ("healthy", None)
     assert {host.name: state_of(lab, host.name) for host in lab.hosts} == before
     listed = tool.run("runs", "--json").document["runs"]
-    assert [(row["run"], row["outcome"]) for row in listed] == [(run, "recovered")]
-    lab.kill_all_at_once(power=True)
-    lab.power_on(*(host.name for host in lab.hosts))
-    lab.wait_healthy()
-    assert_whole(lab, tool, acknowledged)
+    assert [(row["run"], row["outcome"]) for row in listed[1:]] == [(done["run"], "recovered")]
     for host in lab.hosts:
         assert "force-new-cluster" not in lab.shell(host.name, "docker inspect $(docker ps -aq)")
 
@@ -178,3 +183,22 @@ def test_a_replaced_host_gets_image_and_command_from_the_survivor(fleet: Fleet) 
     lab.power_off(bare)
     lab.power_on(bare)
     lab.wait_healthy()
+
+
+@pytest.mark.slow
+def test_a_join_that_lost_the_leaders_database_is_completed_before_it_starts(fleet: Fleet) -> None:
+    """A power cut undoes etcd's rename of the received database. The one in its place looks current, with other content."""
+    lab, tool = fleet(3, "3.5.16")
+    acknowledged, _, (_, joiner) = lose_most(lab)
+    killed(lab, Point("Join", joiner, "run etcd"), "recover", "--method", "reset")
+    lab.wait_healthy([joiner])
+    restart_policy(lab, "no")
+    lab.kill_all_at_once()
+    snap = lab.host(joiner).path("/var/lib/etcd/member/snap")
+    index = max(snap.glob("*.snap")).stem.partition("-")[2]
+    shutil.copy(snap / "db", snap / f"{index}.snap.db")
+    (snap / "db").write_bytes((snap / "db").read_bytes().replace(b"xxxxxxxx", b"yyyyyyyy"))
+    lab.power_on(*(host.name for host in lab.hosts))
+    done = tool.recover(lab.name, "--method", "reset").document
+    assert "RemoveMember" not in {step["step"] for step in done["steps"]}, "it served, and had to be replaced"
+    assert_whole(lab, tool, acknowledged)

@@ -8,7 +8,8 @@ import pytest
 
 from fleetrecover.lab import Lab
 from tests.e2e.conftest import Fleet
-from tests.e2e.tool import Tool, original_containers
+from tests.e2e.snapshots import saved
+from tests.e2e.tool import Tool, leader_of, original_containers
 
 pytestmark = pytest.mark.lab
 
@@ -47,17 +48,57 @@ def assert_whole(
 
 
 @pytest.mark.parametrize("version", REPLACED)
-def test_a_wiped_member_is_replaced(fleet: Fleet, version: str) -> None:
-    lab, tool = fleet(3, version)
-    keys = written(lab)
+def test_a_wiped_member_is_replaced(at_work, version: str) -> None:
+    lab, tool, work = at_work(version)
     before = original_containers(lab)
     lab.shell("etcd2", "docker stop etcd")
     lab.wipe("etcd2")
     assert tool.run("diagnose", "--json").document["verdict"] == "degraded"
     repaired(lab, tool)
-    assert_whole(lab, tool, keys)
+    work.assert_healthy(tool)
     assert original_containers(lab) == before
-    assert tool.run("verify", "--json").code == 0
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("serves", [True, False], ids=["serving", "stopped"])
+def test_a_member_with_other_content_is_replaced_without_an_alarm(at_work, serves: bool) -> None:
+    lab, tool, work = at_work("3.5.16")
+    odd = leader_of(lab)
+    lab.shell(odd, "docker stop etcd")
+    database = lab.host(odd).path("/var/lib/etcd/member/snap/db")
+    database.write_bytes(database.read_bytes().replace(b"00000007=x", b"00000007=y"))
+    if serves:
+        lab.shell(odd, "docker start etcd")
+        lab.wait_healthy()
+        seen = tool.run("diagnose", "--json")
+        assert (seen.code, seen.document["remedy"]) == (10, "repair"), seen.out
+        assert tool.run("verify", "--json").document["hash_equal"] is False
+    done = repaired(lab, tool)
+    assert {step["node"] for step in done["steps"] if step["step"] == "Fence"} == {odd}
+    assert f"Restart the clients of {odd}" in done["next"]
+    work.assert_healthy(tool)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("version", ["3.4.23", "3.5.16"])
+def test_a_healthy_cluster_at_work_gets_the_same_answers_twenty_times(at_work, version: str) -> None:
+    lab, tool, work = at_work(version)
+    written(lab)
+    saved(tool, "nightly")
+    lab.client().delete("/before/")
+    work.wait_for_writes(50)
+
+    def answers() -> tuple:
+        ran = [tool.run(command, "--json") for command in ("diagnose", "verify", "history")]
+        assert [each.code for each in ran] == [0, 0, 0], ran
+        diagnosis, verification, history = (each.document for each in ran)
+        findings = [(each["code"], each["node"]) for each in diagnosis["findings"]]
+        return findings, [(each["name"], each["status"]) for each in verification["checks"]], history["deletions"]
+
+    first = answers()
+    assert len(first[-1]) == 1
+    for _ in range(19):
+        assert answers() == first
 
 
 @pytest.mark.slow

@@ -5,9 +5,11 @@ from __future__ import annotations
 import pytest
 
 from fleetrecover.lab import Lab
+from fleetrecover.lab.system import wait_until
 from tests.e2e.advice import finding, quoted, run_first
 from tests.e2e.conftest import Fleet
 from tests.e2e.outages import assert_whole
+from tests.e2e.test_bump import assert_watchers_list_again
 from tests.e2e.test_distributions import data
 from tests.e2e.test_printed_commands import run_etcd
 from tests.e2e.tool import original_containers
@@ -144,4 +146,63 @@ def test_a_k3s_database_without_its_wal_comes_back_by_the_printed_restore(fleet:
     restore = next(line for line in quoted(refused.document["hint"]) if "snapshot restore" in line)
     done = run_first(tool, f"`{restore}`", "--yes", lab.name)
     assert done.code == 0, done.err
+    assert_whole(lab, tool, keys)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("method", ["reseed", "reset"])
+def test_giving_up_a_serving_side_raises_the_revision_above_both(at_work, method: str) -> None:
+    """etcd3 was started as a cluster of its own, and has since passed the majority, whose clients keep writing."""
+    lab, tool, work = at_work("3.5.16", once_restored=False)
+    work.avoided = {"etcd3"}
+    lab.shell("etcd3", "docker stop etcd; mv /var/lib/etcd/member/snap/db /var/lib/etcd/db; rm -r /var/lib/etcd/member")
+    url, name = f"https://{lab.host('etcd3').address}:2380", lab.state.hosts[2].member
+    lab.shell(
+        "etcd3",
+        "docker run --rm --network=none -v /var/lib/etcd:/d --entrypoint etcdutl $(docker inspect -f '{{.Image}}' etcd)"
+        f" snapshot restore /d/db --skip-hash-check --data-dir /d/new --name {name} --initial-cluster {name}={url}"
+        f" --initial-advertise-peer-urls {url} --bump-revision 70000000000000 --mark-compacted"
+        " && cd /var/lib/etcd && mv new/member . && rm -r new db && docker start etcd",
+    )
+    lab.wait_healthy()
+    seen = lab.client().put("/stray", "1", "etcd3")
+    done = tool.run("recover", "--survivor", "etcd1", "--method", method, "--yes", lab.name)
+    assert done.code == 0, done.err
+    assert "Data loss: yes" in " ".join(done.err.split())
+    assert lab.client().revision("etcd3") > seen and lab.client().get("/stray", "etcd3") is None
+    assert_watchers_list_again(lab, seen)
+    work.assert_healthy(tool)
+
+
+@pytest.mark.slow
+def test_the_database_of_a_second_etcd_on_the_host_is_not_taken_for_ours(fleet: Fleet) -> None:
+    lab, tool = fleet(1)
+    peer, client = f"http://{lab.host('etcd1').address}:2382", "http://127.0.0.1:2383"
+    lab.shell(
+        "etcd1",
+        "docker run -d --name=events --network=host -v /var/lib/etcd-events:/data $(docker inspect -f '{{.Image}}' etcd)"
+        f" /usr/local/bin/etcd --name=events --data-dir=/data --listen-peer-urls={peer} --initial-cluster=events={peer}"
+        f" --initial-advertise-peer-urls={peer} --listen-client-urls={client} --advertise-client-urls={client}",
+    )
+    put = ["docker", "exec", "events", "etcdctl", f"--endpoints={client}", "put", "/event", "x"]
+    wait_until(lambda: lab.exec("etcd1", put).returncode == 0, "the second etcd")
+    assert tool.run("diagnose").code == 0
+    lab.shell("etcd1", "docker stop events")
+    assert tool.run("diagnose").code == 0
+    database = "etcd1:/var/lib/etcd-events/member/snap/db"
+    refused = tool.run("snapshot", "restore", database, "--replace-living", "--yes", lab.name)
+    assert refused.code == 20 and "--other-cluster" in refused.err, refused.err
+
+
+@pytest.mark.slow
+def test_nospace_is_not_cleared_on_a_disk_without_room_to_defragment(fleet: Fleet) -> None:
+    lab, tool = fleet(1)
+    keys = exceed_quota(lab)
+    lab.shell("etcd1", "fallocate -l 2M /opt/spare")
+    lab.fill_disk("etcd1")
+    lab.shell("etcd1", "rm /opt/spare")
+    refused = tool.run("recover", "--yes", lab.name)
+    assert refused.code == 20 and "cannot defragment" in refused.err, refused.err
+    lab.unfill_disk("etcd1")
+    tool.recover(lab.name)
     assert_whole(lab, tool, keys)

@@ -172,11 +172,13 @@ def test_ours_passes_theirs_and_theirs_ours(fleet: Fleet, version: str, tmp_path
     assert content(lab, "etcd3") == kept
 
 
-def test_without_quorum_it_saves_and_says_so(fleet: Fleet) -> None:
+def test_without_quorum_it_saves_and_a_restore_brings_the_clients_back(at_work) -> None:
     """A lone member gives a snapshot; `diagnose` tells of one that is ahead of every log; nothing falls back to it."""
-    lab, tool = fleet(3)
-    lab.client().fill("/k/", 40, 40)
+    lab, tool, work = at_work(once_restored=False)
+    in_snapshot = dict(work.acknowledged)
     taken = saved(tool, "before")
+    work.wait_for_writes()
+    discarded = list(work.acknowledged)[-1]
     for name in ("etcd2", "etcd3"):
         lab.shell(name, "docker kill etcd >/dev/null; rm -rf /var/lib/etcd/member")
     time.sleep(1)
@@ -190,6 +192,10 @@ def test_without_quorum_it_saves_and_says_so(fleet: Fleet) -> None:
     assert str(lone["revision"]) in finding["message"]
     assert "snapshot restore" in finding["advice"]
     assert tool.run("recover", "--yes", lab.name).code in (12, 20)
+    work.acknowledged = in_snapshot
+    restored(tool, lab, "before")
+    work.assert_healthy(tool)
+    assert discarded not in work.watched
 
 
 def test_a_compressed_copy_of_a_database_is_previewed_and_restored(fleet: Fleet) -> None:

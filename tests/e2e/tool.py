@@ -13,6 +13,7 @@ from typing import Any
 from fleetrecover.lab import Lab
 from fleetrecover.lab.drill import leader_of
 from tests import forked
+from tests.e2e.proxy import Proxy
 
 __all__ = ["Ran", "Tool", "end_started", "leader_of", "original_containers", "restart_policy", "state_of", "tree_hash"]
 
@@ -116,6 +117,26 @@ class Tool:
 RESTLESS = 8
 
 MEMBER_HASH = "cd {0} && find . -type f | LC_ALL=C sort | xargs sha256sum | sha256sum | cut -d' ' -f1"
+
+
+def inventory(lab: Lab, path: Path, ssh: dict[str, object], proxies: dict[str, Proxy] | None = None) -> Path:
+    """The lab's inventory with more in [ssh], and with proxies in front of the hosts' sshd."""
+    known = path / "known_hosts"
+    known.write_text((lab.directory / "known_hosts").read_text())
+    settings = {"user": "root", "key": str(lab.directory / "id_ed25519"), "known_hosts": str(known)} | ssh
+    lines = [f'cluster = "{lab.name}"', "[ssh]", *(f"{key} = {json.dumps(value)}" for key, value in settings.items())]
+    with known.open("a") as file:
+        for host in lab.hosts:
+            proxy = (proxies or {}).get(host.name)
+            lines += ["[[hosts]]", f'name = "{host.name}"', f'etcd_address = "{host.address}"']
+            lines += ['address = "127.0.0.1"', f"port = {proxy.port}"] if proxy else [f'address = "{host.address}"']
+            if proxy is not None:
+                key = next(line for line in known.read_text().splitlines() if line.startswith(f"{host.address} "))
+                file.write(key.replace(host.address, f"[127.0.0.1]:{proxy.port}", 1) + "\n")
+                file.flush()
+    made = path / "hosts.toml"
+    made.write_text("\n".join([*lines, ""]))
+    return made
 
 
 def tree_hash(lab: Lab, host: str, path: str) -> str:

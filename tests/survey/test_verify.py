@@ -8,8 +8,11 @@ from typing import Any
 
 import pytest
 
+from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.rules.damage import with_contents_compared
 from fleetrecover.diagnosis.verification import judge, whole_fleet
-from fleetrecover.facts import Proof, Survey
+from fleetrecover.facts import Hashes, Proof, Survey
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.survey.reader import ReadCache
 from fleetrecover.survey.verify import foretell, take_hashes
@@ -105,9 +108,35 @@ class Compacted(Etcds):
         )
 
 
-@pytest.mark.parametrize(("surveyed", "found"), [(41, (7, -1)), (40, None)])
-def test_a_compacted_revision_is_hashed_while_it_is_the_present_one(surveyed: int, found: object) -> None:
-    assert hashes(dict.fromkeys(REVISIONS, surveyed), Compacted(REVISIONS)).found["n1"] == found
+@pytest.mark.parametrize("surveyed", [41, 40])
+def test_instead_of_a_compacted_revision_the_present_one_is_hashed(surveyed: int) -> None:
+    found = hashes(dict.fromkeys(REVISIONS, surveyed), Compacted(REVISIONS))
+    assert (found.revision, found.equal) == (41, True)
+
+
+def test_a_hash_that_etcd_remembers_from_before_its_compaction_is_asked_for_again() -> None:
+    class Remembering(Etcds):
+        def answer(self, name: str, command: Command) -> Result:
+            if name == "n3" or "--rev=0" in command.script:  # n3 was restarted
+                return Result(
+                    command, 0, b'[{"HashKV":{"header":{"revision":41},"hash":8,"compact_revision":41}}]', b""
+                )
+            return super().answer(name, command)
+
+    equal = dict.fromkeys(REVISIONS, 41)
+    assert hashes(equal, Remembering(equal)).found == dict.fromkeys(REVISIONS, (8, 41))
+
+
+@pytest.mark.parametrize(
+    ("revision", "own", "replaced"),
+    [(41, (8, -1), True), (1, None, True), (41, (8, 30), False), (50, (8, -1), False)],
+    ids=["other hash", "behind", "other compaction", "ahead"],
+)
+def test_one_member_beside_a_quorum_that_agrees(revision: int, own, replaced: bool) -> None:
+    found = Hashes(41, {"n1": (7, -1), "n2": (7, -1), "n3": own}, () if own else ("n3",))
+    survey = with_contents_compared(seen({"n1": 41, "n2": 41, "n3": revision}), found, None)
+    assert [node.name for node in survey.nodes if node.damage] == ["n3"] * replaced
+    assert (diagnose(survey, RecoverOptions()).remedy is Remedy.REPAIR) is replaced
 
 
 @pytest.mark.parametrize(("surveyed", "more"), [(41, 0), (40, 3)])
