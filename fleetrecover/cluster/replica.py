@@ -151,7 +151,8 @@ class Replica:
         # A write between the probes also moves the consistent index ahead, but it changes the revision too.
         if status is None or self.db_revision != status.revision:
             return False
-        return self.applied_past_log and (self.applied or 0) > status.commit
+        # The revision of a database that was being written is taken from the status, and so proves nothing.
+        return self.db_ahead_of_log and (self.applied or 0) > status.commit
 
     @property
     def revision_is_exact(self) -> bool:

@@ -88,6 +88,7 @@ def test_a_write_between_the_probes_is_not_a_member_that_skips_writes():
     reported = replace(status(1, healthy=True, commit=10), revision=6)
     assert stopped(db=database(6, applied=12), status=reported).skips_writes
     assert not stopped(db=database(7, applied=12), status=reported).skips_writes
+    assert not stopped(db=database(6, applied=12, stable=False), status=reported).skips_writes
 
 
 def test_a_write_that_is_only_in_the_log_makes_a_replica_not_empty():

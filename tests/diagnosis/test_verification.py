@@ -80,7 +80,7 @@ def test_another_hash_another_compaction_or_none_is_not_the_same_content(other: 
     hashes = Hashes(30, {"n1": (7, 0), "n2": other, "n3": (7, 0)})
     judgement = judge(whole(), hashes, whole_fleet(whole()))
     assert not check("same content", whole(), hashes).ok
-    assert judgement.hash_equal is (None if other is None else False)
+    assert judgement.hash_equal is (False if other == (8, 0) else None)
 
 
 def test_two_leaders_or_two_clusters_are_not_one() -> None:
@@ -189,8 +189,7 @@ def test_the_one_that_differs_is_made_anew_and_where_none_stands_alone_all_are()
     def cure(hashes: Hashes) -> str:
         return next(c.cure for c in judge(seen, hashes, whole_fleet(seen)).checks if c.name == "same content")
 
-    line = cure(Hashes(10, found)).split("`")[3]
-    assert line.startswith(f'ssh {seen.node("n2").host.address} "docker stop ') and "/member.differs" in line
+    assert "`fleetrecover recover` replaces this member" in cure(Hashes(10, found))
     assert "snapshot restore" in cure(Hashes(10, found | {"n3": (9, 0)}))
 
 
@@ -286,15 +285,17 @@ def test_where_no_hash_could_be_had() -> None:
         assert (found.ok, found.detail) == (False, told)
         judged = judge(whole(), hashes, whole_fleet(whole())).hash_equal
         assert judged is (False if hashes is not None and hashes.behind else None)
-        assert ("--replace-living" in found.cure) is bool(hashes and hashes.behind)
+        assert ("--replace-living" in found.cure) is bool(hashes and len(hashes.behind) == 2)
 
 
 def test_of_four_that_differ_two_and_two_none_stands_alone() -> None:
-    seen = whole()
+    fleet = FakeFleet.broken(4, 0, 0)
+    finish(fleet, RecoverOptions())
+    seen = fleet.survey()
     for second, alone in (((8, 0), False), ((7, 0), True)):
-        hashes = Hashes(10, {"n1": (7, 0), "n2": second, "n3": (8, 0), "x": (7, 0)})
+        hashes = Hashes(10, {"n1": (7, 0), "n2": second, "n3": (8, 0), "n4": (7, 0)})
         cure = next(c.cure for c in judge(seen, hashes, whole_fleet(seen)).checks if c.name == "same content")
-        assert ("adds n3 as a new member" in cure) is alone
+        assert ("replaces this member" in cure) is alone
         assert ("--replace-living" in cure) is not alone
 
 
@@ -375,16 +376,15 @@ def test_the_highest_revision_counts_and_an_alarm_is_told_once() -> None:
     assert check("no alarm", seen).detail == "CORRUPT 2, NOSPACE 1"
 
 
-def test_a_survivor_that_differs_gives_up_what_it_serves_and_not_what_the_open_run_keeps() -> None:
-    """That is what an undo puts back; and with it moved, etcd would go on serving what differs."""
+def test_the_survivor_of_an_open_run_is_not_replaced_by_the_members_that_joined_it() -> None:
+    """They agree with each other because neither got all of its data."""
     fleet = FakeFleet.broken(3, 2)
     finish(fleet, RecoverOptions())
     seen = fleet.survey()
     for node in seen.nodes:
         seen = changed(seen, node.name, keeps=tuple(replace(keep, finished=False) for keep in node.keeps))
     cure = check("same content", seen, Hashes(30, {"n1": (8, 0), "n2": (7, 0), "n3": (7, 0)})).cure
-    assert "docker stop -t 30 etcd && mv /var/lib/etcd/member /var/lib/etcd/member.differs" in cure
-    assert "/original" not in cure
+    assert "snapshot restore" in cure and "replaces this member" not in cure
 
 
 # --- who is in the member list ---
@@ -467,8 +467,8 @@ def test_where_there_is_no_policy_to_tell_that_is_said() -> None:
     [
         (7, (7, 3), True, "revision 30; the hash at 20 matches the survivor's"),
         (7, (8, 3), False, "the hash at revision 20 is 8; the survivor's was 7"),
-        (7, (8, 4), True, "revision 30, not behind the survivor's 20"),
-        (7, None, True, "revision 30, not behind the survivor's 20"),
+        (7, (8, 4), True, "revision 30, not behind the survivor's 20; etcd no longer has the hash at that revision"),
+        (7, None, True, "revision 30, not behind the survivor's 20; etcd no longer has the hash at that revision"),
         (0, (8, 3), True, "revision 30, not behind the survivor's 20"),
     ],
 )
@@ -477,7 +477,7 @@ def test_the_content_is_held_against_the_proof(
 ) -> None:
     expected = Expectation(("n1", "n2", "n3"), {}, proof=Proof(20, proven, 3, 1, 9, "3.4.23"))
     found = check("revision", whole(), replace(SAME, then=then), expected)
-    assert (found.ok, found.detail) == (good, said)
+    assert (found.ok, found.detail, found.unknown) == (good, said, "no longer" in said)
     assert check("revision", whole(), None, expected).ok
 
 

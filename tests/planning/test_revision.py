@@ -21,7 +21,7 @@ from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import RUN, all_steps, finish, planned
 from tests.fakes.undo import UndoFleet
 
-AMOUNT = 315_360_000_000_000
+AMOUNT = 3_153_600_000_000
 """The bump of a run that starts on 2026-01-01."""
 RAISED = RevisionChange(RevisionAction.RAISE, AMOUNT)
 CLIENTS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
