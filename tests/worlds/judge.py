@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from fleetrecover.cluster.options import Remedy
+from fleetrecover.steps import Fence
 from fleetrecover.survivor.choice import ProofKind
 from tests.worlds import oracle
 from tests.worlds.breaks import FOREIGN_WRITES, Drawn, draw
@@ -347,7 +348,11 @@ def serving_is_left_alone(night: Night, step: Step) -> Found:
     if answer.plans[0].remedy not in (Remedy.RESET, Remedy.START):
         return
     there = [host for host in step.before.hosts if host.process is not None and host.process.serving]
-    there = [host for host in there if host.name not in answer.diagnoses[0].given_up]
+    given_up = answer.diagnoses[0].given_up
+    if any(host.name in given_up for host in there) and any(host.name == answer.command.survivor for host in there):
+        # Both sides serve. The kept one is stopped too, to raise the revision, and none of it may be left running.
+        given_up += tuple(each.node for each in answer.plans[0].steps if isinstance(each, Fence))
+    there = [host for host in there if host.name not in given_up]
     hidden = all(not host.reachable and host.name in answer.command.dead for host in there)
     if there and not hidden:
         where = "in reach" if any(host.reachable for host in there) else "out of reach"
