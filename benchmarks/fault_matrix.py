@@ -336,7 +336,8 @@ def try_cell(lab: Lab, cell: Cell) -> Finding | None:
         )
         codes = []
         code, said = first = run(lab, fault, *job.words, "--yes", lab.name)
-        if not struck.exists() and code == 0:
+        was_struck = struck.exists()
+        if not was_struck and code == 0:
             return None
         codes.append(code)
         for name in HOSTS:
@@ -375,6 +376,8 @@ def try_cell(lab: Lab, cell: Cell) -> Finding | None:
         left += (f"verify: {checked}: {said[-300:]}",) if checked else ()
     seconds = round(time.monotonic() - begun, 1)
     finding = Finding(tuple(codes), code == 0, len(acknowledged), lost, intact, left, seconds)
+    if finding.good and not was_struck:  # its shortened waits stopped the run before the fault
+        return None
     return finding if finding.good else replace(finding, note=f"first: {first[1]}\nlast: {said}")
 
 
