@@ -13,6 +13,7 @@ from fleetrecover.commands.codes import DIFFERS
 from fleetrecover.commands.kubernetes import ApiServer
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import node_script, quote, synced
+from fleetrecover.commands.units import SETTINGS
 from fleetrecover.errors import FormatError
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
@@ -125,27 +126,38 @@ def send_token(server: str) -> Command:
     return Command("server-token", f"head -c {MOST_BYTES} {quote(server)}/token\n", timeout=limits.PEEK)
 
 
-def begin_join(config: str, url: str) -> Action:
+def begin_join(config: str, url: str, unit: str = "") -> Action:
     """Make a server without data join `url`, with the token from standard input. It would otherwise found a new cluster."""
     path = quote(f"{config}.d/{JOIN}")
-    return Action.of(
-        "begin-join",
-        [
-            """token=$(sed "s/'/''/g")""",
-            '[ -n "$token" ]',
-            f"mkdir -p {quote(config)}.d",
-            f"""printf "server: %s\\ntoken: '%s'\\n" {quote(url)} "$token" >{path}.new""",
-            f"mv -f {path}.new {path}",
-            synced(f"{config}.d"),
-        ],
-        undo=_("the file is removed once the server has joined"),
-        shown=f"write {path}: server: {url}, and the cluster's token",
-    )
+    lines = [
+        """token=$(sed "s/'/''/g")""",
+        '[ -n "$token" ]',
+        f"mkdir -p {quote(config)}.d",
+        f"""printf "server: %s\\ntoken: '%s'\\n" {quote(url)} "$token" >{path}.new""",
+        f"mv -f {path}.new {path}",
+        synced(f"{config}.d"),
+    ]
+    shown = f"write {path}: server: {url}, and the cluster's token"
+    if unit:
+        lines.append(node_script("override-server-flag.sh", unit=unit, url=url, override=_override(unit)))
+        shown += f"\nif ExecStart has --server, write {_override(unit)}: the same with --server {url}"
+    return Action.of("begin-join", lines, undo=_("the file is removed once the server has joined"), shown=shown)
 
 
-def end_join(config: str) -> Action:
+def end_join(config: str, unit: str = "") -> Action:
     """Remove what `begin_join` wrote. A server that has data needs neither setting."""
-    return Action.of("end-join", [f"rm -f {quote(f'{config}.d/{JOIN}')}"])
+    lines = []
+    if unit:
+        override = quote(_override(unit))
+        lines.append(f"if [ -e {override} ]; then rm {override}; systemctl daemon-reload; fi")
+    # last, because a resumed run recognizes an unfinished join by this file
+    lines.append(f"rm -f {quote(f'{config}.d/{JOIN}')}")
+    return Action.of("end-join", lines)
+
+
+def _override(unit: str) -> str:
+    """Return the path of the drop-in that overrides a unit's `--server` during a join."""
+    return f"{SETTINGS}/{unit}.d/zz-fleetrecover-join.conf"
 
 
 def keep_bootstrap(paths: RunPaths, data: str, server: str) -> Action:

@@ -66,6 +66,11 @@ fi
 mkdir -p "$db/etcd" "$tls" "$server/cred"
 [ -e "$db/etcd/name" ] || printf '%s-%s' @HOST@ "$(od -An -N4 -tx1 /dev/urandom | tr -d ' ')" >"$db/etcd/name"
 name=$(cat "$db/etcd/name") url=$(setting server) token=$(setting token)
+# a flag overrides the files, and the last one counts
+while [ $# -gt 0 ]; do
+  case $1 in --server|-s) url=$2 ;; --server=*|-s=*) url=${1#*=} ;; esac
+  shift
+done
 peer=${url#https://}; peer=${peer%:*}
 ca=@CA@ cert=@CERT@ key=@KEY@ first= state= bootstrap=/bootstrap/lab
 refounded() { ca=$own/ca.crt cert=$own/server.crt key=$own/server.key bootstrap=/bootstrap/refounded; }

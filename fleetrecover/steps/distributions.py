@@ -51,10 +51,11 @@ class Rejoin(ActionStep):
     peer_urls: tuple[str, ...]
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
+        unit = self.service_id.partition("+")[0]
         return (
-            distributions.begin_join(self.config, self.url),
+            distributions.begin_join(self.config, self.url, unit),
             rt.start_own(self.service_id, self.name, self.restart_policy, self.data),
-            distributions.end_join(self.config),
+            distributions.end_join(self.config, unit),
         )
 
     def explain(self, rt: Runtime) -> Explained:

@@ -90,8 +90,15 @@ def test_one_command_repairs_a_server_with_an_empty_disk(fleet: Fleet) -> None:
     lab.wipe("etcd3")
     refused = "systemctl show -p ExecMainStatus --value k3s"
     wait_until(lambda: lab.shell("etcd3", refused) == "1\n", "k3s to exit, because its old member remains")
+    # its unit names a server that does not answer, in the installer's style
+    flag = f"    '--server' \\\n    'https://{lab.host('etcd3').address}:6443' \\\n    --data-dir"
+    unit = "/etc/systemd/system/k3s.service"
+    lab.write("etcd3", unit, lab.shell("etcd3", f"cat {unit}").replace("    --data-dir", flag).encode())
+    lab.shell("etcd3", "systemctl daemon-reload")
+    before = definitions(lab, "k3s")
     done = tool.recover(lab.name).document
     assert (done["outcome"], done["remedy"], done["hash_equal"]) == ("recovered", "repair", True)
+    assert definitions(lab, "k3s") == before
     assert_ready(lab, tool, written)
 
 
