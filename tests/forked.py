@@ -20,7 +20,10 @@ from typing import Any
 
 ROOT = Path(__file__).parents[1]
 # nothing that keeps a terminal or the environment in mind: that is loaded in each process
-LOADED = ("remote", "recover", "undo", "verify", "checking", "drafts.draft")
+LOADED = (
+    *("cli.root", "remote.connection", "remote.openssh", "inventory.loader", "inventory.from_node", "report.console"),
+    *("flows.recover", "flows.restore", "flows.undo", "flows.check", "flows.offline"),
+)
 
 
 def _program(words: Sequence[str], environment: Mapping[str, str], directory: str, out: str, err: str) -> None:
@@ -48,7 +51,9 @@ def run(words: Sequence[str], environment: Mapping[str, str], directory: Path, t
     from tempfile import NamedTemporaryFile
 
     forks = multiprocessing.get_context("forkserver")
-    forks.set_forkserver_preload([f"fleetrecover.{each}" for each in LOADED])
+    forks.set_forkserver_preload(
+        ["pytest", *(f"fleetrecover.{each}" for each in LOADED)]
+    )  # each child runs __main__ again
     with NamedTemporaryFile() as out, NamedTemporaryFile() as err:
         process = forks.Process(target=_program, args=(words, dict(environment), str(directory), out.name, err.name))
         process.start()

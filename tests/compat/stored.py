@@ -42,7 +42,7 @@ def differences(wanted: Any, found: Any, place: str = "") -> Iterator[str]:
         yield f"{place} is {json.dumps(found)[:80]}, not {json.dumps(wanted)[:80]}"
 
 
-def problems(program: list[str], case: dict[str, Any], home: Path) -> Iterator[str]:
+def problems(program: list[str], case: dict[str, Any], home: Path, run: Any = subprocess.run) -> Iterator[str]:
     """What is wrong with one case. `names`: a word that the error has, and so tells how far the program came."""
     environment = {
         "PATH": os.environ["PATH"],
@@ -52,9 +52,7 @@ def problems(program: list[str], case: dict[str, Any], home: Path) -> Iterator[s
         "FLEETRECOVER_SSH_CONFIG": os.devnull,
     }
     how: Any = {"env": environment, "cwd": home, "stdin": subprocess.DEVNULL, "timeout": 300}
-    done = subprocess.run(
-        [*program, *shlex.split(case["run"]), "--json"], capture_output=True, text=True, check=False, **how
-    )
+    done = run([*program, *shlex.split(case["run"]), "--json"], capture_output=True, text=True, check=False, **how)
     said = " ".join(done.stderr.split())
     if done.returncode != case["exit"]:
         yield f"exit code {done.returncode}, not {case['exit']}: {said[:300]}"

@@ -5,12 +5,15 @@ from __future__ import annotations
 import json
 import re
 import shutil
-import sys
+import subprocess
+import threading
 from collections.abc import Iterable
+from functools import cache
 from pathlib import Path
 
 import pytest
 
+from tests import forked
 from tests.compat import stored, surface
 
 HERE = Path(__file__).parent
@@ -33,9 +36,24 @@ def as_listed(part: str, breaks: Iterable[str]) -> list[str]:
     return sorted(f"{part}: {re.split(r', and |, with its module', each)[0]}" for each in breaks)
 
 
+ONE_AT_A_TIME = threading.Lock()
+
+
+def run_forked(argv, *, env, cwd, timeout, **_):
+    """Stand in for `subprocess.run`, without loading the program anew for each of some hundred commands."""
+    with ONE_AT_A_TIME:  # multiprocessing is not safe between threads
+        return subprocess.CompletedProcess(argv, *forked.run(argv[1:], env, cwd, timeout))
+
+
+class Checkout(surface.Release):
+    @cache  # noqa: B019 - most commands are the same for every release
+    def run(self, *words):
+        return run_forked(["fleetrecover", *words], env=self.environment, cwd=self.scratch, timeout=300)
+
+
 @pytest.fixture(scope="module")
 def checkout(tmp_path_factory: pytest.TempPathFactory) -> surface.Release:
-    return surface.Release(HERE.parents[1], tmp_path_factory.mktemp("home"))
+    return Checkout(HERE.parents[1], tmp_path_factory.mktemp("home"))
 
 
 @pytest.mark.parametrize(
@@ -75,8 +93,7 @@ def test_no_break_of_an_exported_name_is_accepted(release: str) -> None:
 )
 def test_what_a_release_stored_still_opens(release: str, case: dict, tmp_path: Path) -> None:
     home = shutil.copytree(stored.STORED / release, tmp_path / release)
-    program = [str(Path(sys.executable).with_name("fleetrecover"))]
-    assert list(stored.problems(program, case, home)) == []
+    assert list(stored.problems(["fleetrecover"], case, home, run_forked)) == []
 
 
 def test_a_missing_name_and_a_moved_parameter_are_breaks(checkout: surface.Release) -> None:
