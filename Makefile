@@ -1,14 +1,16 @@
-# Everything works on a fresh Debian or Ubuntu machine, as root, with nothing prepared but make and git.
+# The targets need make, git and Linux. Only as root on Debian or Ubuntu do they install packages and build labs.
 VENV ?= .venv
 BIN := $(VENV)/bin
 READY := $(VENV)/.ready
 # a recovery waits for elections half of its time, so more labs than cores run well beside each other
 JOBS ?= 5
+# whether this machine allows a lab: asked before any package is installed
+PROBE := $(BIN)/python -m fleetrecover.lab.install --probe
 
 # hundreds of processes are started by the tests: none compiles the sources anew, whatever the machine's default is
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: help drill test test-all check lint types unit lab-tools browser shellcheck e2e nightly fault-matrix soak mutants wheel pyz deb docs clean
+.PHONY: help drill test test-all check lint types types-macos unit lab-tools test-tools browser shellcheck e2e nightly generated fault-matrix soak mutants wheel pyz deb docs clean
 
 help:  ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 18
@@ -19,7 +21,8 @@ $(READY): requirements-test.txt pyproject.toml scripts/bootstrap.sh
 lab-tools: $(READY)  ## install what the lab needs (dockerd, sshd, …); starts none of it
 	@$(BIN)/python -m fleetrecover.lab.install
 
-drill: lab-tools  ## build a fleet here, break it, recover it, show the proof
+drill: $(READY)  ## build a cluster here, break it and recover it; without root, show a recorded outage
+	@if $(PROBE) 2>/dev/null; then $(MAKE) --no-print-directory lab-tools; fi
 	@$(BIN)/fleetrecover drill $(ARGS)
 
 browser:  ## install what shows a report as a person sees it; where apt has none, those tests are skipped
@@ -30,9 +33,12 @@ browser:  ## install what shows a report as a person sees it; where apt has none
 shellcheck:  ## install the linter of the scripts that run on nodes
 	@command -v shellcheck >/dev/null || DEBIAN_FRONTEND=noninteractive apt-get install -qq --yes shellcheck >/dev/null
 
-test: lab-tools browser shellcheck  ## check, the longer unit tests and the main scenarios on real hosts: about 20 minutes
+test-tools: $(READY)
+	@if $(PROBE); then $(MAKE) --no-print-directory lab-tools browser shellcheck; else [ "$(REQUIRE_LAB)" != 1 ]; fi
+
+test: test-tools  ## check, the longer unit tests and the main scenarios on real hosts; REQUIRE_LAB=1 fails without a lab
 	@# collecting once, on the core that mypy leaves idle, saves every worker from compiling the tests; errors show below
-	@$(BIN)/pytest --collect-only >/dev/null 2>&1 & $(MAKE) --no-print-directory lint types; code=$$?; wait; exit $$code
+	@$(BIN)/pytest --collect-only >/dev/null 2>&1 & $(MAKE) --no-print-directory lint types types-macos; code=$$?; wait; exit $$code
 	@$(BIN)/pytest -m "not slow" -n $(JOBS) --dist worksteal --no-loadscope-reorder --durations=15
 
 check: $(READY)  ## lint, types and the fast tests
@@ -45,6 +51,9 @@ lint: $(READY)
 types: $(READY)
 	@$(BIN)/mypy
 
+types-macos: $(READY)
+	@$(BIN)/mypy --platform darwin --cache-dir .mypy_cache/darwin --exclude fleetrecover/lab/ --follow-imports silent
+
 unit: $(READY)
 	@$(BIN)/pytest -m "not lab and not long and not slow" -n 3 --dist worksteal
 
@@ -53,13 +62,16 @@ e2e: lab-tools  ## only the tests on the lab
 
 test-all: export FLEETRECOVER_SEED ?= 1
 test-all: export PYTEST_ADDOPTS += --hypothesis-seed=$(FLEETRECOVER_SEED)
-test-all: test  ## every test, on fixed seeds: hours
-	@command -v debootstrap >/dev/null \
+test-all: test  ## every test, on fixed seeds
+	@command -v debootstrap >/dev/null || ! $(PROBE) 2>/dev/null \
 	  || DEBIAN_FRONTEND=noninteractive apt-get install -qq --yes debootstrap debian-archive-keyring >/dev/null
+	@$(BIN)/pytest -m slow -n $(JOBS) --dist worksteal --no-loadscope-reorder --durations=15
+
+generated: FLEETRECOVER_SEED ?= 1
+generated: $(READY)  ## 100,000 outages, 100,000 Raft histories and a million damaged files: hours
 	@$(BIN)/python -m tests.worlds --worlds 100000 --seed $(FLEETRECOVER_SEED)
 	@$(BIN)/python -m tests.simulation --histories 100000 --seed $(FLEETRECOVER_SEED)
 	@$(BIN)/python -m tests.etcd.fuzz 1000000 $(FLEETRECOVER_SEED)
-	@$(BIN)/pytest -m slow --durations=15
 
 nightly: test-all  ## another name for test-all
 

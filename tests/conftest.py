@@ -16,6 +16,8 @@ from hypothesis import settings
 from fleetrecover.lab import gobuild
 from fleetrecover.language import speak
 
+pytest_plugins = ["tests.machine"]
+
 settings.register_profile("no-clock", deadline=None)
 settings.load_profile("no-clock")
 """No test fails by being slow: on a busy machine the first example of a test may take a second."""

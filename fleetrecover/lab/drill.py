@@ -8,20 +8,22 @@ and the drill knows which member led, so all of them must survive. The recovery 
 from __future__ import annotations
 
 import json
-import os
 import socket
 from collections.abc import Callable
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from shlex import quote
 
-from fleetrecover.errors import CheckFailed, FleetRecoverError, UsageError
+from fleetrecover.errors import CheckFailed, FleetRecoverError, InputError, UsageError
 from fleetrecover.lab import Lab, control_plane, workload
 from fleetrecover.lab.api_client import Watcher
 from fleetrecover.lab.layout import PODS
-from fleetrecover.lab.system import wait_until
+from fleetrecover.lab.system import require_machine, wait_until
 from fleetrecover.language import _, formatted, joined
 from fleetrecover.records.results import RecoveryReport
+
+EXAMPLE = Path(__file__).with_name("outage.json")
+"""A saved survey of a lab cluster that has lost two of three disks. `python -m tests.pictures --lab` records it."""
 
 Say = Callable[[str], None]
 Recover = Callable[[Path, str], RecoveryReport]
@@ -255,6 +257,8 @@ def leader_of(lab: Lab) -> str:
 
 
 def check_root() -> None:
-    """Raise UsageError unless we are root: namespaces and mounts need it."""
-    if os.geteuid() != 0:
-        raise UsageError(_("a drill needs root to create Linux namespaces"), hint=_("run it as root"))
+    """Raise UsageError unless we are root, with the permissions that a lab needs."""
+    try:
+        require_machine()
+    except InputError as error:
+        raise UsageError(_("nothing was recovered: {reason}", reason=error.message), hint=error.hint) from error

@@ -2,6 +2,7 @@
 
     python -m fleetrecover.lab.install           install what is missing
     python -m fleetrecover.lab.install --check   only say what is missing; exit code 3 when something is
+    python -m fleetrecover.lab.install --probe   only say whether this machine allows a lab; exit code 3 if not
 
 The lab runs its own sshd and dockerd in namespaces. While apt runs, /usr/sbin/policy-rc.d stops package scripts from
 starting the machine's own. An existing policy file is left unchanged.
@@ -17,7 +18,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from fleetrecover.errors import FleetRecoverError, InputError
-from fleetrecover.lab.system import PACKAGES, SEARCH_PATH, MissingTools, find_tool, missing_tools, run
+from fleetrecover.lab.system import PACKAGES, SEARCH_PATH, MissingTools, find_tool, missing_tools, require_machine, run
 from fleetrecover.language import _, formatted
 
 POLICY = Path("/usr/sbin/policy-rc.d")
@@ -45,9 +46,13 @@ def main(arguments: Sequence[str] | None = None) -> int:
     arguments = sys.argv[1:] if arguments is None else arguments
     missing = missing_tools()
     try:
+        if arguments == ["--probe"]:
+            require_machine()
+            return 0
         if arguments not in ([], ["--check"]):
             raise InputError(
-                _("unknown argument: {arguments}", arguments=" ".join(arguments)), hint=_("the only option is --check")
+                _("unknown argument: {arguments}", arguments=" ".join(arguments)),
+                hint=_("one of: {choices}", choices="--check, --probe"),
             )
         if missing and "--check" in arguments:
             raise MissingTools(missing)

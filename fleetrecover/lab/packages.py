@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import functools
 import hashlib
 import os
 import re
@@ -21,7 +22,7 @@ from fleetrecover.errors import InputError
 from fleetrecover.lab import apt, conda, gobuild
 from fleetrecover.lab.apt import Package
 from fleetrecover.lab.rke import version_tuple
-from fleetrecover.lab.system import run
+from fleetrecover.lab.system import obstacle, run
 from fleetrecover.language import _, joined
 
 Progress = Callable[[str], None]
@@ -95,6 +96,22 @@ PINNED = (
 )
 
 
+class NotOffered(InputError):
+    """This machine's package mirror lacks a version of etcd. `offered` are those that it has, oldest first."""
+
+    def __init__(self, version: str, offered: Sequence[str]) -> None:
+        self.offered = tuple(offered)
+        listed = ", ".join(offered) or _("no version of it")
+        super().__init__(
+            _("this machine's package mirror has no etcd {version}; it has {offered}", version=version, offered=listed),
+            hint=_(
+                "choose with --etcd; {from_conda} come from {channel}",
+                from_conda=", ".join(FROM_CONDA),
+                channel=conda.CHANNEL,
+            ),
+        )
+
+
 @dataclass(frozen=True)
 class Programs:
     """The unpacked programs of one etcd version; `libc`: a newer C library's tree, where one is needed."""
@@ -159,8 +176,24 @@ def _home(version: str) -> Path:
 
 
 def version_of(etcd: str, binaries: Path | None) -> str:
-    """The version to build a lab with: the one asked for, or that of the programs in a directory."""
-    return adopt(binaries) if binaries else etcd
+    """The version to build a lab with: the one asked for, that of the programs in a directory, or this machine's default."""
+    if binaries:
+        return adopt(binaries)
+    if etcd == DEFAULT_VERSION and not obstacle():
+        return default_version()
+    return etcd
+
+
+@functools.cache
+def default_version() -> str:
+    """Return DEFAULT_VERSION if this machine's mirror has it, else the mirror's own etcd, else conda-forge's."""
+    try:
+        if not _home(DEFAULT_VERSION).is_dir():
+            _unpack_into(_home(DEFAULT_VERSION), _fetch_version(DEFAULT_VERSION))
+    except NotOffered as error:
+        packaged = [version for version in error.offered if version_tuple(version) < gobuild.FIRST]
+        return (packaged or FROM_CONDA)[-1]
+    return DEFAULT_VERSION
 
 
 def adopt(directory: Path) -> str:
@@ -232,15 +265,7 @@ def _fetch_through_indexes(version: str, sources: Sequence[apt.Source]) -> list[
             bodies = [_from_any_mirror(package, [mirror]) for package in wanted.values()]
             if all(body is not None for body in bodies):
                 return [body for body in bodies if body is not None]
-    offered = ", ".join(sorted(seen, key=version_tuple)) or _("no version of it")
-    raise InputError(
-        _("this machine's package mirror has no etcd {version}; it has {offered}", version=version, offered=offered),
-        hint=_(
-            "choose with --etcd; {from_conda} come from {channel}",
-            from_conda=", ".join(FROM_CONDA),
-            channel=conda.CHANNEL,
-        ),
-    )
+    raise NotOffered(version, sorted(seen, key=version_tuple))
 
 
 def _indexed(sources: Sequence[apt.Source], names: Sequence[str]) -> Iterator[tuple[str, list[Package]]]:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import platform
 import select
 import shutil
 import signal
@@ -42,6 +43,9 @@ PACKAGES = {
 
 SEARCH_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
+#: name → bit, from linux/capability.h
+_CAPABILITIES = {"CAP_SYS_ADMIN": 21, "CAP_NET_ADMIN": 12, "CAP_SYS_CHROOT": 18, "CAP_MKNOD": 27}
+
 
 class LabError(FleetRecoverError):
     """An operation on this machine failed."""
@@ -68,12 +72,45 @@ def missing_tools() -> tuple[str, ...]:
     return tuple(tool for tool in PACKAGES if find_tool(tool) is None)
 
 
-def require_tools() -> None:
-    """Raise MissingTools, or InputError when not root, before anything is made."""
+def obstacle() -> str:
+    """Return why no lab can be built on this machine; empty if one can. It installs nothing and leaves nothing."""
+    if platform.system() != "Linux":
+        return _("the lab needs Linux")
     if os.geteuid() != 0:
-        raise InputError(
-            _("the lab needs root to create namespaces, mounts and network links"), hint=_("run the command with sudo")
-        )
+        return _("the lab needs root to create namespaces, mounts and network links")
+    if find_tool("dpkg") is None or find_tool("unshare") is None:
+        return _("the lab needs Debian or Ubuntu")
+    if denied := _denied_to_root():
+        return _("the lab needs {feature}, which this machine or container does not allow", feature=denied)
+    return ""
+
+
+def _denied_to_root() -> str:
+    """Return the first thing that a container withholds from its root; empty if there is none."""
+    status = Path("/proc/self/status").read_text()
+    effective = int(status.partition("CapEff:")[2].split()[0], 16)
+    for name, bit in _CAPABILITIES.items():
+        if not effective & (1 << bit):
+            return name
+    # seccomp or AppArmor may forbid what the capabilities allow
+    if run(["unshare", "--net", "--pid", "--fork", "--mount-proc", "true"], check=False).returncode != 0:
+        return _("namespaces and mounts")
+    if not os.access("/dev/loop-control", os.W_OK):
+        return _("loop devices")
+    if not any(os.access(path, os.W_OK) for path in ("/sys/fs/cgroup", "/sys/fs/cgroup/memory")):  # v2, v1
+        return _("writable control groups")
+    return ""
+
+
+def require_machine() -> None:
+    """Raise InputError if no lab can be built on this machine."""
+    if reason := obstacle():
+        raise InputError(reason, hint=_("run it as root on Debian or Ubuntu, for example in a virtual machine"))
+
+
+def require_tools() -> None:
+    """Raise MissingTools, or InputError if this machine allows no lab, before anything is made."""
+    require_machine()
     missing = missing_tools()
     if missing:
         raise MissingTools(missing)

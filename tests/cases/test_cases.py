@@ -5,7 +5,6 @@ Nodes are real sshds in namespaces of their own, with stand-ins for docker and s
 
 from __future__ import annotations
 
-import os
 import subprocess
 import sys
 from pathlib import Path
@@ -25,7 +24,6 @@ def command(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.mark.lab
-@pytest.mark.skipif(os.geteuid() != 0, reason="nodes want namespaces")
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("part", [0, *(pytest.param(each, marks=pytest.mark.slow) for each in (1, 2))])
 def test_what_is_right_for_each(command: Path, kind: str, part: int) -> None:

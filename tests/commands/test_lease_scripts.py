@@ -125,7 +125,7 @@ def with_tool(tmp_path: Path, tool: str, body: str, action: Action) -> subproces
 
 def test_a_full_disk_is_not_taken_for_a_hold_of_somebody_else(data: Path, tmp_path: Path) -> None:
     Path(paths(data).keep_root).mkdir()
-    full = 'case "$*" in *-p*) exec /bin/mkdir "$@" ;; esac; echo "mkdir: x: No space left on device" >&2; exit 1'
+    full = 'case " $* " in *" -p "*) exec /bin/mkdir "$@" ;; esac; echo "mkdir: x: No space left on device" >&2; exit 1'
     done = with_tool(tmp_path, "mkdir", full, actions.take_hold(paths(data), HOLDER, "mine"))
     assert done.returncode == 1
     assert b"No space left" in done.stderr

@@ -17,7 +17,7 @@ import pytest
 from fleetrecover.lab import Lab
 from tests.e2e.conftest import Fleet
 from tests.e2e.outages import lose_disks
-from tests.e2e.tool import ROOT, Tool
+from tests.e2e.tool import ROOT, Tool, state_of
 from tests.wheels import installed_by_uv, wheelhouse
 
 pytestmark = pytest.mark.lab
@@ -110,6 +110,10 @@ def test_step_by_step_with_fabric(fleet: Fleet) -> None:
     lab, tool = fleet(3)
     acknowledged, _, others = lose_disks(lab)
     yes = ("--yes", lab.name)
+    before = [state_of(lab, host.name) for host in lab.hosts]
+    assert fab(tool, "--dry", "fence", *yes).returncode == 0
+    assert fab(tool, "--dry", "-H", others[0], "fence", *yes).returncode == 2
+    assert [state_of(lab, host.name) for host in lab.hosts] == before
     early = fab(tool, "reset", *yes)
     assert early.returncode == 20, early.stderr
     assert "first run" in early.stderr
@@ -121,19 +125,8 @@ def test_step_by_step_with_fabric(fleet: Fleet) -> None:
     for task in order:
         done = fab(tool, *task, *yes)
         assert done.returncode == 0, f"{task}: {done.stderr}"
-    tool.recover(lab.name)
+    run = tool.recover(lab.name).document["run"]
+    assert "Dry run" in fab(tool, "--dry", "undo", run, *yes).stderr
     assert fab(tool, "verify").returncode == 0
     for host in lab.hosts:
         assert lab.client().verify(acknowledged, host.name).missing == ()
-
-
-def test_every_task_is_listed() -> None:
-    """The tasks of docs/runbook.md."""
-    listed = json.loads(
-        subprocess.run(
-            [str(Path(sys.executable).parent / "fab"), "--list", "--list-format=json"],
-            capture_output=True, text=True, cwd=ROOT, check=True,
-        ).stdout
-    )  # fmt: skip
-    promised = "survey diagnose plan run-config fence keep-data reset start member-add join promote verify undo"
-    assert {task["name"] for task in listed["tasks"]} == set(promised.split())

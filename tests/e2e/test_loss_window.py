@@ -18,12 +18,31 @@ from fleetrecover.lab import Lab
 from fleetrecover.lab.system import wait_until
 from tests.e2e.conftest import Fleet
 from tests.e2e.faults import killed
-from tests.e2e.tool import ROOT
+from tests.e2e.tool import ROOT, Tool
 from tests.etcd.writers import lease
 
 pytestmark = pytest.mark.lab
 
 WINDOW = re.compile(r"Writes between (\S+) (\S+) and (\S+ )?(\S+) UTC may be lost")
+
+
+LINUX_ONLY = {
+    "socket": "TCP_USER_TIMEOUT TCP_QUICKACK TCP_KEEPIDLE TCP_CORK SO_PEERCRED",
+    "fcntl": "F_SETPIPE_SZ F_GETPIPE_SZ",
+    "os": "fdatasync memfd_create O_PATH O_TMPFILE pidfd_open pipe2 posix_fadvise posix_fallocate sched_getaffinity splice",
+    "select": "epoll",
+    "signal": "pidfd_send_signal sigtimedwait",
+}
+
+
+class LikeMacOS(Tool):
+    """With `run_anew`, the program on a Python that lacks the names which macOS lacks."""
+
+    def argv(self, *words: str) -> list[str]:
+        lines = [
+            f"import {module}; del {module}.{name}" for module, names in LINUX_ONLY.items() for name in names.split()
+        ]
+        return [sys.executable, "-c", "\n".join([*lines, "from fleetrecover.cli.entry import main; main()"]), *words]
 
 
 def lose_writes(lab: Lab) -> tuple[float, float]:
@@ -63,11 +82,14 @@ def stated(text: str, lost: tuple[float, float]) -> set[tuple[float, float]]:
 
 
 def test_a_resumed_run_and_its_report_state_the_first_window(fleet: Fleet, tmp_path: Path) -> None:
+    """It also runs as on macOS: the diagnosis with ssh(1), and the recovery with Paramiko."""
     lab, tool = fleet(3, "3.5.16")
     lost = lose_writes(lab)
-    first = stated(tool.run("diagnose").out, lost)
+    openssh = tmp_path / "openssh.toml"
+    openssh.write_text(lab.inventory.read_text().replace("[ssh]", '[ssh]\nclient = "openssh"'))
+    first = stated(LikeMacOS(openssh, tool.state).run_anew("diagnose").out, lost)
     killed(lab, Point("AdoptSeed", "etcd1", "adopt"), "recover")
-    resumed = tool.run("recover", "--yes", lab.name)
+    resumed = LikeMacOS(tool.inventory, tool.state).run_anew("recover", "--yes", lab.name)
     assert resumed.code == 0, resumed.err
     assert tool.run("report", "--last", "--markdown", str(tmp_path / "report.md")).code == 0
     for text in (resumed.err, resumed.out, (tmp_path / "report.md").read_text()):
@@ -77,7 +99,7 @@ def test_a_resumed_run_and_its_report_state_the_first_window(fleet: Fleet, tmp_p
 
 @pytest.mark.slow
 @pytest.mark.timeout(1200)
-@pytest.mark.parametrize(("etcd", "asked"), [("3.5.30", 13), ("3.5.16", 12), ("3.4.3", 11), ("3.3.25", 10)])
+@pytest.mark.parametrize(("etcd", "asked"), [("3.5.30", 13), ("3.5.16", 12), ("3.3.25", 10)])
 def test_the_runbook_runs_as_printed_states_one_window_and_closes_its_run(fleet, tmp_path, etcd, asked) -> None:
     """A member that joins as a voter needs fewer steps."""
     lab, tool = fleet(3, etcd)

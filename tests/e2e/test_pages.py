@@ -67,6 +67,7 @@ def test_the_recorded_screens_are_current(fleet: Fleet, ending: str) -> None:
 
 ELSEWHERE = {
     *("lab up", "lab break etcd2 wipe", "lab break etcd3 wipe", "lab down"),  # above
+    "diagnose --from fleetrecover/lab/outage.json",  # tests/lab/test_probe.py
     "drill --interactive",  # test_drill.py
     "drill --kubernetes-version 1.34.3",  # test_kubernetes.py, and the next
     "lab up --kubernetes-version 1.34.3 --etcd 3.5.16 --runtime static-pod",

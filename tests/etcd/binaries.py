@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import functools
+import shutil
 from pathlib import Path
 
 import pytest
 
+from fleetrecover.errors import FormatError, InputError
 from fleetrecover.lab import gobuild, packages
+from tests.machine import unavailable
 
 VERSIONS = ("3.3.25", "3.4.23", "3.5.16", "3.5.30")
 BUILT = tuple(gobuild.pinned())
@@ -18,8 +21,14 @@ ALL = [pytest.param(version, marks=() if version == "3.5.30" else pytest.mark.sl
 @functools.cache
 def find(version: str, program: str) -> Path:
     """Return the path of `program` of etcd `version`, fetched or built first if needed."""
+    if not shutil.which("dpkg"):
+        unavailable("real etcd comes from the packages of Debian or Ubuntu")
     try:
         files = packages.etcd_programs(version, lambda _: None).files
     except gobuild.NoGo as error:
         pytest.skip(f"{error.message}: {error.hint}")
+    except FormatError:  # a wrong checksum is never a reason to skip
+        raise
+    except InputError as error:
+        unavailable(error.message)
     return {path.name: path for path in files}[program]

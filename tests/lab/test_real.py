@@ -25,19 +25,19 @@ def ssh(lab: Lab, name: str, command: str, user: str = "root") -> subprocess.Com
 
 
 class TestHosts:
-    def test_each_is_its_own_machine(self, lab: Lab) -> None:
-        for one in lab.hosts:
+    def test_each_is_its_own_machine(self, healthy: Lab) -> None:
+        for one in healthy.hosts:
             said = ssh(
-                lab,
+                healthy,
                 one.name,
                 "hostname; ls /sys/class/net; cat /proc/1/comm; ls -A /tmp; docker ps --format {{.Names}}",
             )
             assert said.stdout.split() == [one.hostname, "eth0", "lo", "sh", "etcd"]
 
-    def test_logins_with_and_without_sudo(self, lab: Lab) -> None:
-        assert ssh(lab, "etcd1", "sudo -n id -u", "ops").stdout == "0\n"
-        assert ssh(lab, "etcd1", "sudo -n id -u", "nosudo").returncode == 1
-        assert ssh(lab, "etcd1", "id -un", "nosudo").stdout == "nosudo\n"
+    def test_logins_with_and_without_sudo(self, healthy: Lab) -> None:
+        assert ssh(healthy, "etcd1", "sudo -n id -u", "ops").stdout == "0\n"
+        assert ssh(healthy, "etcd1", "sudo -n id -u", "nosudo").returncode == 1
+        assert ssh(healthy, "etcd1", "id -un", "nosudo").stdout == "nosudo\n"
 
     def test_a_write_inside_does_not_reach_the_machine(self, lab: Lab) -> None:
         lab.shell("etcd1", "echo x >/usr/local/bin/only-in-etcd1; echo y >/etc/only-in-etcd1")
@@ -51,12 +51,12 @@ class TestHosts:
         lab.shell("etcd1", "mkdir /var/lib/etcd.fleetrecover && mv /var/lib/etcd /var/lib/etcd.fleetrecover/old")
         assert (lab.host("etcd1").path("/var/lib/etcd.fleetrecover") / "old/member/wal").is_dir()
 
-    def test_standard_input_reaches_the_host(self, lab: Lab) -> None:
-        assert lab.exec("etcd1", ["cat"], input=b"\0bytes").stdout == b"\0bytes"
+    def test_standard_input_reaches_the_host(self, healthy: Lab) -> None:
+        assert healthy.exec("etcd1", ["cat"], input=b"\0bytes").stdout == b"\0bytes"
 
-    def test_unknown_hosts_are_named(self, lab: Lab) -> None:
+    def test_unknown_hosts_are_named(self, healthy: Lab) -> None:
         with pytest.raises(InputError, match="etcd9"):
-            lab.power_off("etcd9")
+            healthy.power_off("etcd9")
 
 
 @pytest.mark.slow
@@ -85,17 +85,17 @@ def test_etcd_may_be_a_unit(runtime: str) -> None:
 
 
 class TestBreaking:
-    def test_a_power_cut_takes_everything_and_the_disk_stays(self, lab: Lab) -> None:
-        client = lab.client()
+    def test_a_power_cut_takes_everything_and_the_disk_stays(self, healthy: Lab) -> None:
+        client = healthy.client()
         with client.writer(threads=4) as writer:
             writer.wait_for(200)
-            lab.kill_all_at_once()
+            healthy.kill_all_at_once()
             acknowledged = writer.stop()
-        assert [one.pid for one in lab.hosts] == [None, None, None]
-        assert system.marked_processes(f"{layout.MARK}={lab.directory}/") == []
-        lab.power_on(*(one.name for one in lab.hosts))
-        lab.wait_healthy()
-        for one in lab.hosts:
+        assert [one.pid for one in healthy.hosts] == [None, None, None]
+        assert system.marked_processes(f"{layout.MARK}={healthy.directory}/") == []
+        healthy.power_on(*(one.name for one in healthy.hosts))
+        healthy.wait_healthy()
+        for one in healthy.hosts:
             assert client.verify(acknowledged, one.name).whole
 
     @pytest.mark.slow
@@ -110,11 +110,11 @@ class TestBreaking:
         lab.reconnect("etcd1")
         lab.wait_healthy()
 
-    def test_docker_restarts_a_killed_etcd(self, lab: Lab) -> None:
-        before = host.etcd_pids(lab.host("etcd2"))
-        lab.kill_etcd("etcd2")
-        lab.wait_healthy()
-        assert host.etcd_pids(lab.host("etcd2")) != before
+    def test_docker_restarts_a_killed_etcd(self, healthy: Lab) -> None:
+        before = host.etcd_pids(healthy.host("etcd2"))
+        healthy.kill_etcd("etcd2")
+        healthy.wait_healthy()
+        assert host.etcd_pids(healthy.host("etcd2")) != before
 
     def test_a_removed_container_and_a_wiped_disk(self, lab: Lab) -> None:
         lab.remove_etcd("etcd3")
@@ -123,17 +123,19 @@ class TestBreaking:
         assert list(lab.host("etcd2").path("/var/lib/etcd").iterdir()) == []
         rows = {row.name: row.etcd for row in lab.status().hosts}
         assert (rows["etcd2"], rows["etcd3"]) == ("power is off", "no container")
+        with pytest.raises(LabError, match="powered off"):
+            lab.shell("etcd2", "true")
 
-    def test_dockerd_stops_with_its_containers_and_crashes_without(self, lab: Lab) -> None:
-        lab.stop_dockerd("etcd1")
-        assert host.etcd_pids(lab.host("etcd1")) == []
-        lab.start_dockerd("etcd1")
-        lab.wait_healthy()
-        lab.stop_dockerd("etcd1", crash=True)
-        assert len(host.etcd_pids(lab.host("etcd1"))) == 1
-        assert not lab.status().hosts[0].answers
-        lab.start_dockerd("etcd1")
-        lab.wait_healthy()
+    def test_dockerd_stops_with_its_containers_and_crashes_without(self, healthy: Lab) -> None:
+        healthy.stop_dockerd("etcd1")
+        assert host.etcd_pids(healthy.host("etcd1")) == []
+        healthy.start_dockerd("etcd1")
+        healthy.wait_healthy()
+        healthy.stop_dockerd("etcd1", crash=True)
+        assert len(host.etcd_pids(healthy.host("etcd1"))) == 1
+        assert not healthy.status().hosts[0].answers
+        healthy.start_dockerd("etcd1")
+        healthy.wait_healthy()
 
     def test_a_full_disk_is_full_and_can_be_emptied(self, lab: Lab) -> None:
         lab.fill_disk("etcd3")
@@ -168,17 +170,12 @@ class TestBreaking:
             done("etcd1", word)
             assert (lab.exec("etcd1", ["test", "-e", path]).returncode == 0) is there, word
 
-    def test_a_bad_network_or_a_clear_no(self, lab: Lab) -> None:
+    def test_a_bad_network_or_a_clear_no(self, healthy: Lab) -> None:
         try:
-            lab.netem("etcd1", "delay 1ms")
+            healthy.netem("etcd1", "delay 1ms")
         except Refused as error:
             assert "netem" in error.message
-        lab.clear_netem("etcd1")
-
-    def test_a_host_without_power_says_so(self, lab: Lab) -> None:
-        lab.power_off("etcd1")
-        with pytest.raises(LabError, match="powered off"):
-            lab.shell("etcd1", "true")
+        healthy.clear_netem("etcd1")
 
 
 class TestShapes:
@@ -219,31 +216,31 @@ class TestReset:
 
 
 class TestWriter:
-    def test_a_limit_and_a_record(self, lab: Lab, tmp_path: Path) -> None:
+    def test_a_limit_and_a_record(self, healthy: Lab, tmp_path: Path) -> None:
         record = tmp_path / "acknowledged"
-        writer = lab.client().writer(prefix="/r/", threads=3, limit=100, record=record)
+        writer = healthy.client().writer(prefix="/r/", threads=3, limit=100, record=record)
         writer.start()
         acknowledged = writer.join()
         assert len(acknowledged) >= 100
         assert sorted(record.read_text().split()) == sorted(acknowledged)
 
-    def test_what_is_missing_or_wrong_is_found(self, lab: Lab) -> None:
-        client = lab.client()
+    def test_what_is_missing_or_wrong_is_found(self, healthy: Lab) -> None:
+        client = healthy.client()
         written = client.fill("/v/", 5)
         client.put("/v/00000003", "changed")
         client.put("/v/9", "extra")
         verdict = client.verify({**written, "/v/8": "never written"}, "etcd2")
         assert (verdict.missing, verdict.wrong, verdict.extra) == (("/v/8",), ("/v/00000003",), 1)
 
-    def test_pages_are_put_together(self, lab: Lab) -> None:
-        written = lab.client().fill("/p/", 4500, size=10)
-        assert lab.client().verify(written, "etcd3").whole
-        assert lab.client().count("/p/") == 4500
+    def test_pages_are_put_together(self, healthy: Lab) -> None:
+        written = healthy.client().fill("/p/", 4500, size=10)
+        assert healthy.client().verify(written, "etcd3").whole
+        assert healthy.client().count("/p/") == 4500
 
 
 class TestCommandLine:
-    def test_status_as_json(self, lab: Lab) -> None:
-        done = CliRunner().invoke(app, ["status", "--name", lab.name, "--json"])
+    def test_status_as_json(self, healthy: Lab) -> None:
+        done = CliRunner().invoke(app, ["status", "--name", healthy.name, "--json"])
         parsed = json.loads(done.stdout)
         assert [row["healthy"] for row in parsed["hosts"]] == [True, True, True]
 
@@ -252,12 +249,12 @@ class TestCommandLine:
         assert runner.invoke(app, ["break", "etcd2", "power-off", "--name", lab.name]).exit_code == 0
         assert "power is off" in runner.invoke(app, ["status", "--name", lab.name]).stdout
 
-    def test_a_lab_that_is_up_is_not_built_over(self, lab: Lab) -> None:
+    def test_a_lab_that_is_up_is_not_built_over(self, healthy: Lab) -> None:
         with pytest.raises(Refused, match="already running"):
-            Lab.up(lab.name)
+            Lab.up(healthy.name)
 
-    def test_one_process_at_a_time(self, lab: Lab) -> None:
-        path = lab.directory.with_name(f".{lab.name}.lock")
+    def test_one_process_at_a_time(self, healthy: Lab) -> None:
+        path = healthy.directory.with_name(f".{healthy.name}.lock")
         script = (
             "import sys\nfrom pathlib import Path\nfrom fleetrecover.lab import lock\n"
             "with lock.held(Path(sys.argv[1])):\n    print('held', flush=True)\n    sys.stdin.read()\n"
@@ -328,17 +325,17 @@ class TestCleanliness:
         assert list(base.iterdir()) == []
 
     @pytest.mark.slow
-    def test_up_after_a_killed_up_and_a_second_lab_beside(self, base: Path, shared: Lab) -> None:
+    def test_up_after_a_killed_up_and_a_second_lab_beside(self, base: Path, healthy: Lab) -> None:
         path = base / "killed"
         child = subprocess.Popen([sys.executable, "-c", UP, str(base)], stdout=subprocess.DEVNULL)
         system.wait_until((path / "etcd2/boot.log").exists, "a host", timeout=60, interval=0.001)
         child.kill()
         child.wait()
         lab = Lab.up("killed", nodes=1, directory=base)
-        assert lab.state.subnet != shared.state.subnet
+        assert lab.state.subnet != healthy.state.subnet
         lab.down()
         assert leftovers(path) == []
-        shared.wait_healthy()
+        healthy.wait_healthy()
 
     def test_a_failing_up_clears_up_after_itself(self, base: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         def fail(*_: object) -> None:
@@ -363,25 +360,25 @@ class TestCleanliness:
         assert leftovers(base / "killed") == []
 
 
-def test_a_power_cut_loses_what_was_not_flushed(lab: Lab) -> None:
+def test_a_power_cut_loses_what_was_not_flushed(healthy: Lab) -> None:
     def after_a_cut() -> list[str]:
         script = "cd /opt; rm -f cached; echo kept >flushed; sync flushed .; echo lost >cached"
-        assert lab.exec("etcd3", ["sh", "-c", script]).returncode == 0
-        lab.power_off("etcd3")
-        lab.power_on("etcd3")
-        return lab.shell("etcd3", "cat /opt/flushed /opt/cached; true").split()
+        assert healthy.exec("etcd3", ["sh", "-c", script]).returncode == 0
+        healthy.power_off("etcd3")
+        healthy.power_on("etcd3")
+        return healthy.shell("etcd3", "cat /opt/flushed /opt/cached; true").split()
 
     # A plain `sync` anywhere on this machine flushes this disk too, so one cut may lose nothing.
     assert any(after_a_cut() == ["kept"] for _ in range(5))
-    lab.wait_healthy()
+    healthy.wait_healthy()
 
 
-def test_a_power_cut_refuses_any_filesystem_but_the_hosts_own_image(lab: Lab) -> None:
-    disk = lab.host("etcd1").disk
-    subprocess.run(["mount", "--bind", lab.host("etcd2").disk, disk], check=True)
+def test_a_power_cut_refuses_any_filesystem_but_the_hosts_own_image(healthy: Lab) -> None:
+    disk = healthy.host("etcd1").disk
+    subprocess.run(["mount", "--bind", healthy.host("etcd2").disk, disk], check=True)
     try:
         with pytest.raises(LabError, match="is not mounted from"):
-            lab.power_off("etcd3", "etcd1")
+            healthy.power_off("etcd3", "etcd1")
     finally:
         subprocess.run(["umount", disk], check=True)
-    assert [lab.shell(host.name, "echo up | tee /opt/state") for host in lab.hosts] == ["up\n"] * 3
+    assert [healthy.shell(host.name, "echo up | tee /opt/state") for host in healthy.hosts] == ["up\n"] * 3

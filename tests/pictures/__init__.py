@@ -19,6 +19,7 @@ from rich.terminal_theme import MONOKAI
 from rich.text import Text
 
 from fleetrecover.lab import Lab
+from fleetrecover.lab.drill import EXAMPLE
 from tests.e2e.tool import Tool
 from tests.pictures.outage import COLUMNS, COMMANDS, record
 
@@ -86,13 +87,15 @@ def draw_all() -> None:
 
 
 def record_all() -> None:
-    """Play the outage once in each language, and store its screens."""
+    """Play the outage once in each language, and store its screens and the example survey."""
     for ending, language in LANGUAGES.items():
         with tempfile.TemporaryDirectory(dir="/var/lib") as place:
             os.environ["FLEETRECOVER_LAB_DIR"] = place
             lab = Lab.up("prod")
             try:
-                screens = record(lab, Tool(lab.inventory, Path(place, "state")), language)
+                screens = record(
+                    lab, Tool(lab.inventory, Path(place, "state")), language, EXAMPLE if language == "en" else None
+                )
             finally:
                 lab.down()
         for name, text in screens.items():

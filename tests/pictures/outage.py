@@ -10,10 +10,13 @@ import struct
 import subprocess
 import termios
 import time
-from contextlib import suppress
+from base64 import b64encode
+from contextlib import closing, suppress
+from pathlib import Path
 
 from fleetrecover.lab import Lab
 from tests.e2e.tool import Tool
+from tests.etcd.writers import lease
 
 COLUMNS, ROWS = 80, 24
 COMMANDS = {
@@ -49,17 +52,31 @@ def on_a_terminal(tool: Tool, words: list[str], answer: str) -> str:
     return WAITING.sub("", seen.decode().replace("\r\n", "\n"))
 
 
-def record(lab: Lab, tool: Tool, language: str) -> dict[str, str]:
-    """etcd1 stops first. The others run for two more seconds, and then lose their disks."""
+def renew_leases(lab: Lab) -> None:
+    """Write the heartbeats of three kubelets, from which the loss window takes its start."""
+    client = lab.client()
+    with closing(client.connect("etcd1")) as connection:
+        for host in 3 * lab.hosts:
+            key = f"/registry/leases/kube-node-lease/{host.name}".encode()
+            body = {"key": b64encode(key).decode(), "value": b64encode(lease(int(time.time()))).decode()}
+            connection.request("POST", f"{client.api}/kv/put", body)
+
+
+def record(lab: Lab, tool: Tool, language: str, survey: Path | None = None) -> dict[str, str]:
+    """etcd1 stops first. The others run for two more seconds, and then lose their disks. `survey` gets that state."""
 
     def screen(name: str) -> str:
         return on_a_terminal(tool, ["--lang", language, *COMMANDS[name].split()], lab.name)
 
     lab.client().fill("/registry/configmaps/shop/", 2000)
     screens = {"check": screen("check")}
+    renew_leases(lab)
     lab.shell("etcd1", "docker stop etcd")
     time.sleep(2)
     for name in ("etcd2", "etcd3"):
         lab.shell(name, "docker stop -t 0 etcd")
         lab.wipe(name)
+    if survey is not None:
+        assert tool.run_anew("survey", "--save", str(survey)).code == 0
+        survey.chmod(0o644)
     return screens | {name: screen(name) for name in ("diagnose", "recover", "undo")}

@@ -18,6 +18,7 @@ import pytest
 from fleetrecover.errors import InputError
 from fleetrecover.flows.hosts import document, targets
 from fleetrecover.model import Fleet, Host
+from fleetrecover.remote.config import tokens
 from fleetrecover.remote.config.resolve import find_client
 from fleetrecover.remote.config.settings import TargetResolver
 from fleetrecover.remote.config.tokens import home, login
@@ -244,6 +245,7 @@ def entry(directory: Path, case: Case, client: str) -> dict[str, Any]:
     (directory / "part").write_text("User included\n")
     fleet = Fleet("c", (Host("h", case.host, **case.inventory),))
     shown = json.dumps(document(fleet, targets(fleet, TargetResolver(fleet, config=str(config), client=client))))
+    shown = shown.replace(f"{tokens.home()}/", "~/")  # the tests' home; ssh(1) prints paths in the real one
     found: dict[str, Any] = json.loads(shown.replace(f"{home()}/", "~/"))["hosts"][0]
     found["known_hosts"] = [path for path in found["known_hosts"] if not path.startswith("/etc/")]
     return found

@@ -24,6 +24,11 @@ NIGHTLY = 2000
 FIRST = int(os.environ.get("FLEETRECOVER_SSH_SEED", "20261127"))
 
 
+@pytest.fixture
+def _no_real_home():
+    """Keep the home's real name, which `ssh -G` prints. No file in it is opened."""
+
+
 def says(world: World, config: Path, *more: str) -> dict[str, list[str]] | None:
     """What ssh itself says, asked in another way than the program does; None if it refuses."""
     user = [f"-oUser={world.user}"] if world.user else []

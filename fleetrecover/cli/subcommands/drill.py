@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from shlex import quote
 from typing import TYPE_CHECKING, Annotated
 
 import typer
@@ -43,7 +44,12 @@ def drill(
     from fleetrecover.records.results import RecoveryReport
 
     _check_options(seed, kubernetes_version, interactive=interactive)
-    rehearsal.check_root()
+    try:
+        rehearsal.check_root()
+    except UsageError:
+        if not settings.json:
+            _show_example(rehearsal.EXAMPLE, method)
+        raise
     if interactive:
         practise(seed, nodes=nodes, version=version_of(etcd, etcd_binaries), name=name, keep=keep)
 
@@ -71,6 +77,26 @@ def _check_options(seed: int | None, kubernetes_version: str, *, interactive: bo
         raise UsageError(_("--seed needs --interactive"), hint="fleetrecover drill --interactive")
     if interactive and kubernetes_version:
         raise UsageError(_("--kubernetes-version does not work with --interactive"), hint=_("leave one of them out"))
+
+
+def _show_example(saved: Path, method: str) -> None:
+    """Print the diagnosis of a recorded outage, and the stages of its recovery."""
+    from fleetrecover.cli.offline import diagnose_file, plan_file
+    from fleetrecover.report.console import print_stages
+
+    options = recover_options(None, None, None, method)
+    say(_("No lab can be built here, so this is a recorded outage."))
+    diagnose_file(saved, options)
+    __, __, plan = plan_file(saved, options)
+    assert plan is not None  # the example has lost quorum
+    settings.out.print()
+    say(
+        _(
+            "`recover` would run these stages. For the commands: `fleetrecover plan --from {path}`",
+            path=quote(str(saved)),
+        )
+    )
+    print_stages(settings.out, plan.stages)
 
 
 def _print_proof(proof: DrillResult) -> None:

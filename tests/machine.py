@@ -1,0 +1,97 @@
+"""What the tests take from this machine: a lab and real etcd where it has them, and nothing from the user's home.
+
+A test that cannot run here is skipped, and the last lines say how many and why. With REQUIRE_LAB=1 it fails instead.
+"""
+
+from __future__ import annotations
+
+import functools
+import os
+from collections import Counter
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NoReturn
+
+import pytest
+
+from fleetrecover.errors import InputError
+from fleetrecover.lab import packages, system
+from fleetrecover.remote.config import parser, tokens
+
+UNAVAILABLE = "not on this machine: "
+PERSONAL = (
+    "XDG_CONFIG_HOME",
+    "XDG_STATE_HOME",
+    "XDG_CACHE_HOME",
+    "SSH_AUTH_SOCK",
+    "FLEETRECOVER_INVENTORY",
+    "FLEETRECOVER_STATE",
+)
+
+
+def unavailable(reason: str) -> NoReturn:
+    """Skip the test, or fail it with REQUIRE_LAB=1."""
+    if os.environ.get("REQUIRE_LAB") == "1":
+        pytest.fail(f"REQUIRE_LAB=1, but {reason}", pytrace=False)
+    pytest.skip(UNAVAILABLE + reason)
+
+
+@functools.cache
+def lab_obstacle() -> str:
+    try:
+        system.require_tools()
+    except InputError as error:
+        return f"{error.message} ({error.hint})"
+    return ""
+
+
+def pytest_configure() -> None:
+    for name in PERSONAL:
+        os.environ.pop(name, None)
+    os.environ["FLEETRECOVER_SSH_CONFIG"] = os.devnull
+    if os.geteuid() != 0:
+        os.environ.setdefault("FLEETRECOVER_CACHE", str(Path(__file__).parents[1] / ".cache"))
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    if item.get_closest_marker("lab") and lab_obstacle():
+        unavailable(lab_obstacle())
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call() -> Iterator[None]:
+    try:
+        return (yield)
+    except packages.NotOffered as error:
+        unavailable(error.message)
+
+
+@pytest.fixture(scope="session")
+def empty_home(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return tmp_path_factory.mktemp("home")
+
+
+@pytest.fixture(autouse=True)
+def _no_real_home(request: pytest.FixtureRequest, empty_home: Path) -> Iterator[None]:
+    @functools.wraps(tokens.home)  # tests/compat reads its signature
+    def home() -> Path:
+        return empty_home
+
+    with pytest.MonkeyPatch.context() as patch:
+        for module in (tokens, parser):  # like ssh(1), they ignore $HOME
+            patch.setattr(module, "home", home)
+        if request.node.get_closest_marker("slow"):  # pip and Go need their settings and caches
+            patch.setenv("XDG_STATE_HOME", str(empty_home))
+        else:
+            patch.setenv("HOME", str(empty_home))
+        yield
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    reasons = Counter(
+        str(report.longrepr[-1]).partition(UNAVAILABLE)[2] for report in terminalreporter.stats.get("skipped", ())
+    )
+    for reason, count in reasons.items():
+        if reason:
+            terminalreporter.line(f"{count} tests skipped: {reason}", yellow=True)
