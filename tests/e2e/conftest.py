@@ -14,6 +14,7 @@ from fleetrecover.lab import Lab
 from fleetrecover.lab.gobuild import NoGo
 from fleetrecover.lab.image import etcd_image
 from fleetrecover.lab.layout import base_directory
+from fleetrecover.lab.packages import version_of
 from tests.e2e.proxy import Line, proxied
 from tests.e2e.snapshots import restored, saved
 from tests.e2e.tool import Tool, end_started, inventory
@@ -65,6 +66,7 @@ def fleet(labs: dict[str, Lab], tmp_path: Path) -> Iterator[Fleet]:
         runtime: str = "docker",
         kubernetes_version: str = "",
     ) -> tuple[Lab, Tool]:
+        etcd = version_of(etcd, None)  # on Ubuntu, the default is the mirror's own etcd
         try:
             etcd_image(etcd, lambda _: None)
         except NoGo as error:
