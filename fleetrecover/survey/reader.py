@@ -271,6 +271,7 @@ AROUND = (
     *("endpoint-status", "endpoint-health", "member-list", "alarm-list"),
     *("stamps", "signs", "made", "certificates", "peer-ports", "starters"),
     *("local-addresses", "other-databases", "container-logs", "service-logs"),
+    *("launcher", "pod-setup", "changed-files", "kubeadm-certificates"),
 )
 """Probes about the etcd from before the run and its environment, which `foretell` drops."""
 HEAD = bounds.MIB
