@@ -296,3 +296,8 @@ PRACTICE_ANSWER = 2.0
 
 ANSIBLE = 60.0
 """`ansible-inventory`. It takes about a second, but an inventory plugin may query a cloud."""
+
+CONTROLLERS = 120.0
+"""How long `undelete` waits for a controller manager to stop, to start, to lead, and to bind the claims."""
+CONTROLLERS_SETTLE = 15.0
+"""How long the controllers work on the objects of an `undelete` before those are checked."""

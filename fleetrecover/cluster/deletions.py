@@ -1,28 +1,31 @@
-"""The deletions in a history, grouped as a person would see them: a namespace, an object, or a burst of keys."""
+"""The deletions in a history, one for each accident: what was deleted in one go, and all that went because of it."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Sequence
 from dataclasses import dataclass, field
-from itertools import islice, takewhile
+from itertools import takewhile
 
-from fleetrecover import bounds
+from fleetrecover.cluster import objects
 from fleetrecover.cluster.losses import Effect, Losses, classify, summarize
-from fleetrecover.cluster.objects import NAMESPACES, is_terminating, metadata, name_of
+from fleetrecover.cluster.objects import DEFINITIONS, NAMESPACES, name_of
+from fleetrecover.cluster.removals import Removal, first_marked, has_expired, removals
 from fleetrecover.etcd.clock import RevisionClock
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 
-_ROUTINE_KINDS = frozenset({"ipaddresses", "certificatesigningrequests", "volumeattachments", "csinodes"})
-"""Kinds that Kubernetes creates and deletes by itself, without an owner that shows it."""
 _BURST_SECONDS, _BURST_REVISIONS = 5.0, 20
-"""Deletions in one place are one burst if they are this close. Revisions count where there is no clock."""
+"""Deletions were asked for in one go if they began this close to each other. Revisions count where there is no clock."""
+_OPEN_BURSTS = 16
+_SLOW_TICK = 15.0
+"""Seconds by which one renewal can advance the clock: a kubelet renews its Lease every 10."""
 
 
 @dataclass(frozen=True)
 class Deletion:
-    """Keys that were deleted together, from revision `began` to `ended`.
+    """The `keys` that were deleted together, from revision `began` to `ended`.
 
-    `namespace` is where they were, and `whole` says that it was deleted itself. `exists` means that all of them exist again.
+    `namespace` is set if all were in one, and `whole` says that it was deleted itself. `exists` means that all of them exist
+    again, and `made_again` that some of those are other objects. `blocked`: their namespace or definition is still terminating.
     `undelete` has the options that bring them back; it is empty if the moment before `began` is not in the history.
     """
 
@@ -33,6 +36,18 @@ class Deletion:
     objects: Losses
     exists: bool
     undelete: tuple[str, ...]
+    keys: frozenset[bytes] = field(default=frozenset(), repr=False)
+    made_again: bool = False
+    blocked: bool = False
+
+    @property
+    def before(self) -> int:
+        """The last revision at which nothing of it had happened. It names the deletion."""
+        return self.began - 1
+
+    def touches(self, namespace: str) -> bool:
+        """Return whether it took that namespace, or anything in it."""
+        return any(objects.namespace_of(key) == namespace for key in self.keys)
 
 
 def deletion_began(history: KeyHistory, write: KeyWrite) -> int:
@@ -41,102 +56,139 @@ def deletion_began(history: KeyHistory, write: KeyWrite) -> int:
     Kubernetes first sets `deletionTimestamp` if the object has finalizers or a grace period. Any version from then on would be
     deleted again at once.
     """
-    earlier = history.versions(write.key, write.revision - 1)
-    marked = takewhile(lambda each: not each.deleted and is_terminating(history.value(each)), earlier)
-    return min((each.revision for each in marked), default=write.revision)
-
-
-@dataclass
-class _Group:
-    namespace: str
-    whole: bool
-    began: int
-    ended: int
-    keys: list[bytes] = field(default_factory=list)
+    return first_marked(history, write)
 
 
 def deletions(history: KeyHistory, clock: RevisionClock, namespace: str = "", prefix: bytes = b"") -> list[Deletion]:
-    """Return the deletions, newest first, without routine ones. `namespace` and `prefix` narrow them to those keys."""
-    groups = _namespace_deletions(history)
-    whole: dict[str, list[_Group]] = {}
-    for group in groups:
-        whole.setdefault(group.namespace, []).append(group)
-    bursts: dict[tuple[str, str], _Group] = {}
-    for write, place in islice(_candidates(history, whole, namespace, prefix), bounds.DELETED_KEYS):
-        found = _containing(whole, place[0], write)
-        if found is None:
-            found, began = bursts.get(place), deletion_began(history, write)
-            if found is None or not _is_close(clock, write.revision, found.began):
-                groups.append(found := _Group(place[0], False, began, write.revision))
-            bursts[place], found.began = found, min(found.began, began)
-        found.keys.append(write.key)
-    return sorted((_finished(history, each) for each in groups if each.keys), key=lambda each: -each.began)
+    """Return the deletions, newest first, without routine ones.
+
+    `namespace` selects those that touch it, each as a whole. `prefix` narrows each to those keys.
+    """
+    found = []
+    for group in _groups(clock, removals(history, clock)):
+        deletion = _deletion(history, group, prefix)
+        if deletion is not None and (not namespace or deletion.touches(namespace)):
+            found.append(deletion)
+    return found[::-1]
 
 
-def _namespace_deletions(history: KeyHistory) -> list[_Group]:
-    """Return an empty group for each deletion of a namespace, including one that is still terminating."""
-    last = (each for each in history.writes(NAMESPACES, history.first + 1) if each.deleted)
-    unfinished = (each for each in history.under(NAMESPACES) if is_terminating(history.value(each)))
-    groups = [
-        _Group(_text(each.key[len(NAMESPACES) :]), True, deletion_began(history, each), end)
-        for each, end in (*((each, each.revision) for each in last), *((each, history.last) for each in unfinished))
-    ]
-    return [each for each in groups if each.began < each.ended]  # else its value is encrypted, and the start unknown
+def _groups(clock: RevisionClock, found: Sequence[Removal]) -> list[list[Removal]]:
+    """Join the removals that were asked for in one burst, and add to them those that they caused."""
+    groups: dict[int, list[Removal]] = {}  # by the revision at which they began, so a transaction is never split
+    group_of: dict[Removal, list[Removal]] = {}
+    bursts: dict[str, list[Removal]] = {}  # by place, the last removal of each burst that may go on
+    for removal in found:
+        if removal.cause is not None:
+            group = group_of[removal.cause]
+        else:
+            place = _place(removal.key, clock)
+            going = [each for each in bursts.get(place, ()) if _is_close(clock, each.began, removal.began)]
+            # A key that was created during a burst is no part of it: the moment before that burst does not have it.
+            fitting = [each for each in going if removal.last.created < group_of[each][0].began]
+            if fitting:
+                oldest = min(fitting, key=lambda each: group_of[each][0].began)
+                group = group_of[oldest]
+                going.remove(oldest)
+            else:
+                group = groups.setdefault(removal.began, [])
+            bursts[place] = [*going[-_OPEN_BURSTS:], removal]
+        group.append(removal)
+        group_of[removal] = group
+    return list(groups.values())
 
 
-def _containing(whole: dict[str, list[_Group]], namespace: str, write: KeyWrite) -> _Group | None:
-    return next((each for each in whole.get(namespace, ()) if each.began <= write.revision <= each.ended), None)
-
-
-def _candidates(
-    history: KeyHistory, whole: dict[str, list[_Group]], namespace: str, prefix: bytes
-) -> Iterator[tuple[KeyWrite, tuple[str, str]]]:
-    """Yield each deletion that is wanted and no routine, with its namespace, or else its kind or prefix."""
-    for write in history.deletions():
-        named = classify(write.key, Effect.REMOVED) if write.key.startswith(prefix) else None
-        if named is None or named[0].kind in _ROUTINE_KINDS:
-            continue
-        within = named[1] if write.key.startswith(NAMESPACES) else named[0].namespace
-        before = history.get(write.key, write.revision - 1) if namespace in ("", within) else None
-        if before is None or before.lease:
-            continue
-        # A controller replaces what it controls, or was deleted itself and is listed.
-        if _containing(whole, within, write) or not ((meta := metadata(history.value(before))) and meta.controller):
-            yield write, (within, "" if within else named[0].prefix or named[0].kind)
+def _place(key: bytes, clock: RevisionClock) -> str:
+    """Return the part of the keys within which a burst counts. Without times, too little connects two namespaces."""
+    if clock and name_of(key):
+        return "Kubernetes"
+    named = classify(key, Effect.REMOVED)
+    assert named is not None  # a heartbeat is no removal
+    return named[0].prefix or named[0].namespace or named[0].kind
 
 
 def _is_close(clock: RevisionClock, earlier: int, later: int) -> bool:
-    times = clock.time_of(earlier), clock.time_of(later)
-    if times[0] is None or times[1] is None:
+    start, end = clock.time_of(earlier), clock.time_of(later)
+    if start is None or end is None:
         return later - earlier <= _BURST_REVISIONS
-    return times[1] - times[0] <= _BURST_SECONDS
+    one_tick_apart = (clock.before(end) or 0) <= earlier
+    return end - start <= (_SLOW_TICK if one_tick_apart else _BURST_SECONDS)
 
 
-def _finished(history: KeyHistory, group: _Group) -> Deletion:
-    keys, at = sorted(set(group.keys)), ("--at", str(group.began - 1))
-    missing = [key for key in keys if history.get(key) is None]
-    single = name_of(keys[0]) if len(keys) == 1 and not keys[0].startswith(NAMESPACES) else None
-    if group.whole:
-        newest = next(history.versions(NAMESPACES + group.namespace.encode()))
-        options = ("--namespace", group.namespace, *(() if newest.revision <= group.ended else at))
-    elif single is not None:
-        options = ("--object", str(single), *(() if next(history.versions(keys[0])).revision == group.ended else at))
-    elif group.namespace:
-        options = ("--namespace", group.namespace, *at)
-    else:
-        options = ("--prefix", _shared(keys[0], keys[-1]), *at)
-    objects = summarize("", "", ((key, Effect.REMOVED) for key in keys))
-    reachable = group.began > history.first
+def _lost(history: KeyHistory, group: Sequence[Removal]) -> dict[bytes, KeyWrite]:
+    """Return the version from before the accident of each key that should come back."""
+    before = group[0].began - 1
+    lost = {}
+    expired: set[Removal] = set()
+    for removal in group:
+        write = history.get(removal.key, before) if before >= history.first else removal.last
+        if write is None:  # a controller made it meanwhile
+            continue
+        if removal.cause in expired or has_expired(history, write):
+            expired.add(removal)
+        else:
+            lost[removal.key] = write
+    return lost
+
+
+def _deletion(history: KeyHistory, group: Sequence[Removal], prefix: bytes) -> Deletion | None:
+    everything = _lost(history, group)
+    lost = {key: write for key, write in everything.items() if key.startswith(prefix)}
+    if not any(each.finished and each.key in lost for each in group):
+        return None
+    first = group[0]
+    namespaces = set(map(objects.namespace_of, lost))
+    namespace = namespaces.pop() if len(namespaces) == 1 else ""
+    options = _plain_options(history, first, sorted(lost), namespace if lost == everything else "")
+    if not options:
+        options = ("--deletion", str(first.began - 1))
+        if lost != everything:
+            options += ("--prefix", _shared(prefix))
+    states = {_state(history, write) for write in lost.values()}
     return Deletion(
-        group.began, group.ended, group.namespace, group.whole, objects, not missing, options if reachable else ()
+        began=first.began,
+        ended=max(each.ended for each in group),
+        namespace=namespace,
+        whole=NAMESPACES + namespace.encode() in lost,
+        objects=summarize("", "", ((key, Effect.REMOVED) for key in sorted(lost))),
+        exists="missing" not in states,
+        undelete=options if first.began > history.first else (),
+        keys=frozenset(lost),
+        made_again="other" in states,
+        blocked=any(not each.finished and each.key.startswith((NAMESPACES, DEFINITIONS)) for each in group),
     )
+
+
+def _state(history: KeyHistory, write: KeyWrite) -> str:
+    """Return whether a deleted object is "back", "missing", or there as an "other" one."""
+    then = history.value(write)
+    if objects.is_derived(write.key, then):
+        return "back"  # it follows its owner
+    now = history.get(write.key)
+    if now is None or objects.is_terminating(history.value(now)):
+        return "missing"
+    if now.created > write.revision and history.value_at(write.key, now.created) == then:
+        return "back"  # and perhaps edited since
+    return "other" if objects.difference(write.key, then, history.value(now)) else "back"
+
+
+def _plain_options(history: KeyHistory, first: Removal, keys: Sequence[bytes], namespace: str) -> tuple[str, ...]:
+    """Return the option that names the namespace, the object or the prefix, if that selects exactly these keys."""
+    at: tuple[str, ...] = ("--at", str(first.began - 1))
+    if name_of(keys[0]) is None:
+        prefix = _shared(keys[0], keys[-1])
+        then = [each.key for each in history.under(prefix.encode(), first.began - 1) if not each.lease]
+        return ("--prefix", prefix, *at) if then == keys else ()
+    newest = next(history.versions(first.key))
+    if newest.revision <= first.ended and first_marked(history, newest) == first.began:
+        at = ()  # it is the default moment
+    if first.key == NAMESPACES + namespace.encode():
+        return ("--namespace", namespace, *at)
+    if keys == [first.key] and not first.key.startswith(NAMESPACES):
+        return ("--object", str(name_of(first.key)), *at)
+    return ()
 
 
 def _shared(*keys: bytes) -> str:
     """Return the start that the keys share, as far as it can be typed."""
     shared = bytes(each[0] for each in takewhile(lambda each: len(set(each)) == 1, zip(*keys, strict=False)))
     return "".join(takewhile(lambda each: each.isprintable() and each != "\ufffd", shared.decode("utf-8", "replace")))
-
-
-def _text(name: bytes) -> str:
-    return name.decode("utf-8", "backslashreplace")

@@ -1,16 +1,19 @@
 """The few fields of a stored Kubernetes object that decide how it can be brought back.
 
-Built-in kinds are `k8s\\0` and a runtime.Unknown {2 raw}, in which field 1 is ObjectMeta {5 uid, 9 deletion timestamp,
-13 owner references {4 uid, 6 controller}} and field 2 the spec (the generated.proto files of k8s.io/api and apimachinery).
+Built-in kinds are `k8s\\0` and a runtime.Unknown, with the field numbers of generated.proto in k8s.io/api and apimachinery.
 Custom resources are JSON. An encrypted value is `k8s:enc:PROVIDER:VERSION:KEY:` and cannot be read.
 """
 
 from __future__ import annotations
 
+import hashlib
 import json
-from collections.abc import Iterator
+import re
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from enum import IntEnum
+from typing import Any
 
 from fleetrecover.cluster.losses import REGISTRY, Effect, classify
 from fleetrecover.errors import FormatError
@@ -20,6 +23,14 @@ NAMESPACES = b"/registry/namespaces/"
 DEFINITIONS = b"/registry/apiextensions.k8s.io/customresourcedefinitions/"
 SERVICES = b"/registry/services/specs/"
 VOLUMES = b"/registry/persistentvolumes/"
+CLAIMS = b"/registry/persistentvolumeclaims/"
+PODS = b"/registry/pods/"
+JOBS = b"/registry/jobs/"
+ENDPOINTS = b"/registry/services/endpoints/"
+NODE_PORTS = b"/registry/ranges/servicenodeports"
+WORKLOADS = ("statefulsets", "deployments", "daemonsets", "cronjobs", "jobs", "replicationcontrollers")
+DERIVED = ("replicasets", "controllerrevisions", "pods", "endpointslices", "endpoints")
+"""Kinds that Kubernetes makes from workloads and services."""
 _MAGIC = b"k8s\0"
 _SHORT_NAMES = {
     "cm": "configmaps",
@@ -41,7 +52,50 @@ _SHORT_NAMES = {
     "netpol": "networkpolicies",
     "pdb": "poddisruptionbudgets",
     "sc": "storageclasses",
+    "crds": "customresourcedefinitions",
+    "csr": "certificatesigningrequests",
+    "ep": "endpoints",
+    "limits": "limitranges",
+    "pc": "priorityclasses",
+    "quota": "resourcequotas",
+    "rc": "replicationcontrollers",
 }
+COMMON_KINDS = frozenset({*_SHORT_NAMES.values(), *WORKLOADS, *DERIVED, "secrets", "roles", "rolebindings"})
+_WITH_STATUS = frozenset(
+    {*WORKLOADS, "replicasets", "pods", "services", "ingresses", "namespaces", "nodes", "resourcequotas"}
+    | {"persistentvolumes", "persistentvolumeclaims", "horizontalpodautoscalers", "poddisruptionbudgets"}
+)
+"""Built-in kinds whose third field is a status. In others, such as a ConfigMap, it is content."""
+_BOOKKEEPING = (
+    "deployment.kubernetes.io/",
+    "deprecated.daemonset.",
+    "autoscaling.alpha.kubernetes.io/c",
+    "control-plane.alpha.kubernetes.io/leader",
+    "field.cattle.io/publicEndpoints",
+)
+"""Annotations that controllers update by themselves."""
+_MALFORMED = (FormatError, ValueError, LookupError, TypeError, AttributeError, RecursionError)
+
+_RAW = 2
+_METADATA, _SPEC, _STATUS = 1, 2, 3
+_SUBSETS = 2
+_RANGE, _BITMAP = 2, 3
+"""The fields of RangeAllocation."""
+
+
+class _Meta(IntEnum):
+    UID = 5
+    DELETION_TIMESTAMP = 9
+    LABELS = 11
+    ANNOTATIONS = 12
+    OWNER_REFERENCES = 13
+    FINALIZERS = 14
+
+
+class _Owner(IntEnum):
+    NAME = 3
+    UID = 4
+    CONTROLLER = 6
 
 
 @dataclass(frozen=True)
@@ -74,6 +128,31 @@ def name_of(key: bytes) -> ObjectName | None:
     return None if found is None else ObjectName(found[0].kind, found[0].namespace, found[1])
 
 
+def kind_of(key: bytes) -> str:
+    """Return the kind of a key's object; empty where `name_of` has none."""
+    name = name_of(key)
+    return name.kind if name else ""
+
+
+def namespace_of(key: bytes) -> str:
+    """Return the namespace that a key's object is in, or is itself; else empty."""
+    name = name_of(key)
+    if name is None:
+        return ""
+    return name.name if key.startswith(NAMESPACES) else name.namespace
+
+
+def containers_of(key: bytes) -> list[bytes]:
+    """Return the keys of the namespace and the definition that an object needs, and goes with."""
+    name = name_of(key)
+    keys = []
+    if name and name.namespace:
+        keys.append(NAMESPACES + name.namespace.encode())
+    if name and "." in name.kind:
+        keys.append(DEFINITIONS + name.kind.encode())
+    return keys
+
+
 @dataclass(frozen=True)
 class ObjectMetadata:
     """An object's uid, whether its deletion has begun, its owners' uids, and the one among them that controls it."""
@@ -82,30 +161,113 @@ class ObjectMetadata:
     terminating: bool = False
     owners: tuple[str, ...] = ()
     controller: str = ""
+    owner_names: tuple[str, ...] = field(default=(), compare=False)
+    finalizers: tuple[str, ...] = field(default=(), compare=False)
 
 
 def metadata(value: bytes) -> ObjectMetadata | None:
     """Read a value's metadata; None if it is encrypted or no Kubernetes object."""
-    with suppress(FormatError, ValueError, LookupError, TypeError, AttributeError, RecursionError):
-        if value.startswith(_MAGIC):
-            parts = list(protobuf.fields(next(_nested(value[len(_MAGIC) :], 2, 1), b"")))
-            references = (
-                {each.number: each for each in protobuf.fields(one.data)} for one in parts if one.number == 13
-            )
-            owners = {protobuf.content(each, 4).decode(): protobuf.number(each, 6) for each in references}
-            uid, terminating = (next((each.data for each in parts if each.number == which), b"") for which in (5, 9))
-            own, ended = uid.decode(), bool(terminating)
-        else:
-            found = json.loads(value)["metadata"]
-            owners = {str(each["uid"]): each.get("controller") for each in found.get("ownerReferences") or ()}
-            own, ended = str(found.get("uid", "")), bool(found.get("deletionTimestamp"))
-        return ObjectMetadata(own, ended, tuple(owners), next((uid for uid, leads in owners.items() if leads), ""))
-    return None
+    try:
+        found = _metadata_document(value)
+        owners = found.get("ownerReferences") or ()
+        return ObjectMetadata(
+            uid=str(found.get("uid", "")),
+            terminating=bool(found.get("deletionTimestamp")),
+            owners=tuple(str(each["uid"]) for each in owners),
+            controller=next((str(each["uid"]) for each in owners if each.get("controller")), ""),
+            owner_names=tuple(str(each.get("name", "")) for each in owners),
+            finalizers=tuple(map(str, found.get("finalizers") or ())),
+        )
+    except _MALFORMED:
+        return None
+
+
+def metadata_or_empty(value: bytes) -> ObjectMetadata:
+    """Read a value's metadata, which is empty if it cannot be read."""
+    return metadata(value) or ObjectMetadata()
+
+
+def _metadata_document(value: bytes) -> Any:
+    """Return the metadata as JSON has it."""
+    if not value.startswith(_MAGIC):
+        return json.loads(value)["metadata"]
+    found: dict[str, Any] = {"ownerReferences": [], "finalizers": [], "labels": {}, "annotations": {}}
+    for part in protobuf.fields(next(_nested(value[len(_MAGIC) :], _RAW, _METADATA), b"")):
+        if part.number == _Meta.UID:
+            found["uid"] = part.data.decode()
+        elif part.number == _Meta.DELETION_TIMESTAMP:
+            found["deletionTimestamp"] = part.data
+        elif part.number == _Meta.FINALIZERS:
+            found["finalizers"].append(part.data.decode())
+        elif part.number in (_Meta.LABELS, _Meta.ANNOTATIONS):
+            found[_Meta(part.number).name.lower()][_text(part.data, 1)] = _text(part.data, 2)
+        elif part.number == _Meta.OWNER_REFERENCES:
+            found["ownerReferences"].append({each.name.lower(): _text(part.data, each) for each in _Owner})
+    return found
+
+
+def labels_and_annotations(value: bytes) -> Mapping[str, str]:
+    """Return both in one mapping. An annotation can hold a copy of a Secret, so they must never be printed."""
+    try:
+        found = _metadata_document(value)
+        return {**(found.get("annotations") or {}), **(found.get("labels") or {})}
+    except _MALFORMED:
+        return {}
+
+
+def content_digest(key: bytes, value: bytes) -> bytes:
+    """Hash what a user sets in an object, without its identity and status. Any other value is hashed whole."""
+    kind = kind_of(key)
+    if not kind or metadata(value) is None:
+        return hashlib.sha256(value).digest()
+    parts: list[object] = [
+        sorted(each for each in labels_and_annotations(value).items() if not each[0].startswith(_BOOKKEEPING))
+    ]
+    if value.startswith(_MAGIC):
+        skipped = (_METADATA, _STATUS) if kind in _WITH_STATUS else (_METADATA,)
+        try:
+            body = protobuf.fields(b"".join(_fields(value)))
+            parts += [(each.number, each.value, each.data) for each in body if each.number not in skipped]
+        except FormatError:
+            parts.append(value)
+    else:
+        parts.append(json.dumps(json.loads(value) | {"metadata": None, "status": None}, sort_keys=True))
+    return hashlib.sha256(repr(parts).encode()).digest()
+
+
+def is_derived(key: bytes, value: bytes) -> bool:
+    """Return whether Kubernetes keeps this object in line with a workload or a service."""
+    if key.startswith(ENDPOINTS):  # they have no owner, and those of a service without a selector are written by hand
+        managed = any(name.startswith("endpoints.kubernetes.io/") for name in labels_and_annotations(value))
+        return managed or not _fields(value, _SUBSETS)
+    return kind_of(key) in DERIVED and bool(metadata_or_empty(value).controller)
+
+
+def is_replaceable(key: bytes, value: bytes) -> bool:
+    """Return whether a controller replaces this object without any loss. A ReplicaSet is a rollout's history."""
+    return kind_of(key) in ("pods", "endpointslices", "endpoints") and is_derived(key, value)
+
+
+def difference(key: bytes, then: bytes, now: bytes) -> str:
+    """Return "made-again" or "overwritten" if the object that a key has now is not the earlier one; else empty."""
+    name = name_of(key)
+    if then == now or is_derived(key, then) or kind_of(key) == "ipaddresses":
+        return ""
+    same_content = content_digest(key, then) == content_digest(key, now)
+    uid = metadata_or_empty(then).uid
+    if uid == metadata_or_empty(now).uid:
+        # The same claim or volume has the same data, however it was bound, resized or retained since.
+        follows_the_cluster = uid and kind_of(key) in ("persistentvolumeclaims", "persistentvolumes", "nodes", "pods")
+        return "" if same_content or follows_the_cluster else "overwritten"
+    in_every_namespace = (("serviceaccounts", "default"), ("configmaps", "kube-root-ca.crt"))
+    if same_content and name and (name.kind, name.name) in in_every_namespace:
+        return ""
+    return "made-again"
 
 
 def is_terminating(value: bytes) -> bool:
     """Return whether the value shows that the object's deletion has begun."""
-    return (metadata(value) or ObjectMetadata()).terminating
+    return metadata_or_empty(value).terminating
 
 
 def _nested(data: bytes, *path: int) -> Iterator[bytes]:
@@ -115,12 +277,21 @@ def _nested(data: bytes, *path: int) -> Iterator[bytes]:
             yield from _nested(each.data, *path[1:]) if path[1:] else [each.data or str(each.value or "").encode()]
 
 
+def _text(message: bytes, number: int) -> str:
+    return next(_nested(message, number), b"").decode("utf-8", "replace")
+
+
+def _fields(value: bytes, *path: int) -> list[bytes]:
+    """Return the fields at a path in a built-in object."""
+    if value.startswith(_MAGIC):
+        with suppress(FormatError):
+            return list(_nested(value[len(_MAGIC) :], _RAW, *path))
+    return []
+
+
 def _spec(value: bytes, *path: int) -> list[str]:
     """Return the non-empty values at a path in a built-in object's spec."""
-    with suppress(FormatError):
-        found = _nested(value[len(_MAGIC) :], 2, 2, *path) if value.startswith(_MAGIC) else ()
-        return [each.decode("utf-8", "replace") for each in found if each]
-    return []
+    return [each.decode("utf-8", "replace") for each in _fields(value, _SPEC, *path) if each]
 
 
 def node_ports(service: bytes) -> set[str]:
@@ -146,3 +317,62 @@ def volume_of(claim: bytes) -> str:
 def loses_its_data(volume: bytes) -> bool:
     """Return whether a volume's data goes with its claim: PersistentVolumeSpec {5 reclaim policy}."""
     return _spec(volume, 5) in (["Delete"], ["Recycle"])
+
+
+def claim_uid(volume: bytes) -> str:
+    """Return the uid of the claim that a volume is or was bound to: PersistentVolumeSpec {4 claim {4 uid}}."""
+    return "".join(_spec(volume, 4, 4))
+
+
+def claims_of(pod: bytes) -> list[str]:
+    """Return the claims that a pod mounts: PodSpec {1 volumes {2 source {10 claim {1 name}}}}."""
+    return _spec(pod, 1, 2, 10, 1)
+
+
+def phase(value: bytes) -> str:
+    """Return the phase of a pod, a claim or a volume: the first field of its status."""
+    return b"".join(_fields(value, _STATUS, 1)).decode("utf-8", "replace")
+
+
+def has_finished(key: bytes, value: bytes) -> bool:
+    """Return whether this is a pod or Job that has run to its end: JobStatus {1 conditions {1 type}}."""
+    if key.startswith(JOBS):
+        return not {b"Complete", b"Failed"}.isdisjoint(_fields(value, _STATUS, 1, 1))
+    return key.startswith(PODS) and phase(value) in ("Succeeded", "Failed")
+
+
+def has_ttl(job: bytes) -> bool:
+    """Return whether Kubernetes deletes a Job after its end: JobSpec {8 TTL seconds after finished}."""
+    return bool(_fields(job, _SPEC, 8))
+
+
+def other_names(definition: bytes) -> list[str]:
+    """Return the names besides the plural that kubectl accepts for a definition's resources."""
+    try:
+        names = json.loads(definition)["spec"]["names"]
+        return [each.lower() for each in (names["kind"], names.get("singular", ""), *names.get("shortNames", ()))]
+    except _MALFORMED:
+        return []
+
+
+def with_ports_reserved(allocation: bytes, ports: Iterable[str]) -> bytes:
+    """Return the value of NODE_PORTS with these ports marked as taken; unchanged if it cannot be read.
+
+    Its bitmap is a big-endian number whose lowest bit is the first port of the range (pkg/registry/core/service/allocator).
+    """
+    found = re.fullmatch(rb"(\d{1,5})-(\d{1,5})", b"".join(_fields(allocation, _RANGE)))
+    if found is None:
+        return allocation
+    first, last = int(found[1]), int(found[2])
+    bits = int.from_bytes(b"".join(_fields(allocation, _BITMAP)), "big")
+    for port in ports:
+        if port.isdecimal() and first <= int(port) <= last:
+            bits |= 1 << (int(port) - first)
+    raw = _with_field(b"".join(_fields(allocation)), _BITMAP, bits.to_bytes((bits.bit_length() + 7) // 8, "big"))
+    return _MAGIC + _with_field(allocation[len(_MAGIC) :], _RAW, raw)
+
+
+def _with_field(message: bytes, number: int, data: bytes) -> bytes:
+    """Set one field of a message whose fields are all single and length-delimited."""
+    parts = {each.number: each.data for each in protobuf.fields(message)} | {number: data}
+    return b"".join(protobuf.bytes_field(*each) for each in sorted(parts.items()))

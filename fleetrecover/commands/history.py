@@ -73,6 +73,11 @@ def creates(pairs: Sequence[tuple[bytes, bytes]]) -> bytes:
     )
 
 
+def replaces(key: bytes, value: bytes, revision: int) -> bytes:
+    """Return the input of a transaction that overwrites a key only if it was last written at that revision."""
+    return b'mod(%s) = "%d"\n\nput -- %s %s\n\n\n' % (_quoted(key), revision, _quoted(key), _quoted(value))
+
+
 def _quoted(data: bytes) -> bytes:
     """Quote bytes as a Go string, which is what etcdctl parses."""
     return b'"%s"' % _ESCAPED.sub(lambda found: b"\\x" + found[0].hex(" ").encode().replace(b" ", b"\\x"), data)

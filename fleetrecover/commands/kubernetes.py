@@ -1,4 +1,4 @@
-"""Queries of a host's kube-apiserver. The credentials are read and used on the host, and are never printed."""
+"""Query a host's kube-apiserver, and pause its controller manager. Credentials stay on the host, and are never printed."""
 
 from __future__ import annotations
 
@@ -6,12 +6,14 @@ import re
 from dataclasses import dataclass
 
 from fleetrecover import bounds, limits
-from fleetrecover.commands.base import Probe
-from fleetrecover.commands.shell import node_script
+from fleetrecover.commands.base import Action, Probe
+from fleetrecover.commands.shell import node_script, quote
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 
 MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"
+MANAGER = "kube-controller-manager"
+_PAUSE_MARK = "/var/lib/fleetrecover-paused"
 KUBECONFIGS = (
     "/etc/kubernetes/ssl/kubecfg-kube-controller-manager.yaml",
     "/etc/kubernetes/controller-manager.conf",
@@ -45,7 +47,8 @@ class ApiServer:
     """The state of one host's API server.
 
     `ready` is None if it could not be queried; `reason` says why, or why it is not ready. `list_version` is the highest
-    resourceVersion in its cached lists, or None. `installer` is "rke", "kubeadm" or empty.
+    resourceVersion in its cached lists, or None. `installer` is "rke", "kubeadm" or empty. `paused_by` is the command that has
+    left the host's controller manager paused, and `start` the one that starts it by hand.
     """
 
     etcd_servers: tuple[str, ...] = ()
@@ -53,11 +56,13 @@ class ApiServer:
     reason: str = ""
     list_version: int | None = None
     installer: str = ""
+    paused_by: str = ""
+    start: str = ""
 
 
 def api_server() -> Probe[ApiServer]:
     """Query the API server of this host: its etcd endpoints, its readiness and the versions of its lists."""
-    script = FIND_PROCESS + node_script(
+    script = _manager_script('[ ! -s "$FR_MARK" ] || is_running || describe_pause') + node_script(
         "api-server.sh",
         FR_MANIFEST=MANIFEST,
         FR_RKE=KUBECONFIGS[0],
@@ -75,7 +80,14 @@ def _parse(result: Result) -> ApiServer:
     values = dict(pairs)
     versions = [int(value) for key, value in pairs if key == "version" and re.fullmatch(r"[0-9]{1,19}", value)]
     servers = tuple(url for url in values.get("etcd-servers", "").split(",") if url)
-    return ApiServer(servers, *_readiness(values), max(versions, default=None), values.get("installer", ""))
+    return ApiServer(
+        servers,
+        *_readiness(values),
+        max(versions, default=None),
+        values.get("installer", ""),
+        values.get("paused-by", ""),
+        values.get("start", ""),
+    )
 
 
 def _readiness(values: dict[str, str]) -> tuple[bool | None, str]:
@@ -112,3 +124,47 @@ def encryption_keys(cli: str) -> Probe[EncryptionKeys | None]:
 
     shown = "read the key names in the API server's --encryption-provider-config"
     return Probe(Command("encryption-keys", script, timeout=limits.LISTING, shown=shown, most=bounds.API_SERVER), parse)
+
+
+@dataclass(frozen=True)
+class ControllerManager:
+    """A host's controller manager. `pausable`: its container, unit or static pod is known. `paused`: a pause was not ended."""
+
+    running: bool
+    pausable: bool
+    paused: bool
+
+
+def _manager_script(*lines: str) -> str:
+    functions = node_script(
+        "controller-manager.sh", FR_NAME=MANAGER, FR_MARK=_PAUSE_MARK, FR_SECONDS=int(limits.CONTROLLERS)
+    )
+    return FIND_PROCESS + functions + "\n".join((*lines, ""))
+
+
+def controller_manager() -> Probe[ControllerManager]:
+    """Read the state of this host's controller manager."""
+    script = _manager_script(
+        "is_stopped || echo running",
+        '[ -z "$(supervisor)" ] || [ ! -w "${FR_MARK%/*}" ] || echo pausable',
+        '[ ! -s "$FR_MARK" ] || echo paused',
+    )
+
+    def parse(result: Result) -> ControllerManager:
+        words = result.text.split()
+        return ControllerManager("running" in words, "pausable" in words, "paused" in words)
+
+    shown = f"find the container, unit or static pod of {MANAGER}"
+    return Probe(Command("controller-manager", script, timeout=limits.LISTING, shown=shown), parse)
+
+
+def pause_controllers(command: str) -> Action:
+    """Stop the controller manager, and record that `command` ends the pause."""
+    script = _manager_script(f"pause {quote(command)}")
+    return Action.of("pause-controllers", [script], timeout=2 * limits.CONTROLLERS, shown=f"stop {MANAGER}")
+
+
+def resume_controllers() -> Action:
+    """Start the controller manager if it was paused."""
+    script = _manager_script("resume")
+    return Action.of("resume-controllers", [script], timeout=2 * limits.CONTROLLERS, shown=f"start {MANAGER}")

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from fleetrecover.cluster.members import addresses_of, host_of_url, port_of_url
 from fleetrecover.commands.kubernetes import MANIFEST, ApiServer
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
+from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.diagnosis.verification import CheckResult
 from fleetrecover.facts import LiveMember, NodeFacts, Survey
 from fleetrecover.language import N_, _, joined
@@ -55,6 +56,13 @@ _STALE_BY_INSTALLER = {
         ),
     ),
 }
+PAUSED = FindingType(
+    "controllers-paused",
+    Severity.ERROR,
+    N_("kube-controller-manager on {node} is paused by an undelete that has not finished"),
+    N_("`{undelete}` finishes it and ends the pause. To end only the pause, run `{start}`"),
+    check=CHECK,
+)
 NOT_QUERIED = FindingType(
     "api-server-unknown", Severity.INFO, N_("the API server on {node} could not be queried: {reason}"), check=CHECK
 )
@@ -97,7 +105,7 @@ def judge_kubernetes(survey: Survey, plane: ControlPlane, *, just_recovered: boo
     flagless = [name for name, each in servers.items() if not each.etcd_servers]
     waiting, down = (down, []) if just_recovered else ([], down)
     later = [_("run `fleetrecover verify` in a minute")] if waiting else []
-    checks = (
+    checks: tuple[CheckResult, ...] = (
         _check(
             READY,
             down,
@@ -109,7 +117,15 @@ def judge_kubernetes(survey: Survey, plane: ControlPlane, *, just_recovered: boo
         ),
         _check(SERVERS, stale, _not_read(flagless), _("names the current members")),
     )
-    return KubernetesHealth(checks, (*ahead, *stale, *down, *unknown))
+    paused = [
+        PAUSED.on(name, undelete=each.paused_by, start=OnHost(survey.fleet, survey.fleet.host(name), each.start))
+        for name, each in servers.items()
+        if each.paused_by
+    ]
+    if paused:
+        cure = _("`{undelete}` ends the pause", undelete=servers[paused[0].node or ""].paused_by)
+        checks = (replace(_check(_("controllers paused"), paused, (), ""), cure=cure), *checks)
+    return KubernetesHealth(checks, (*paused, *ahead, *stale, *down, *unknown))
 
 
 def _not_read(hosts: Sequence[str]) -> list[str]:

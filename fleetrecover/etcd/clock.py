@@ -134,3 +134,11 @@ class RevisionClock:
         """Return the last revision that is known to be before a time. Those up to the next renewal may be after it."""
         count = bisect_left(self._times, moment)
         return self._revisions[count - 1] if count else None
+
+    def second_for(self, revision: int) -> int | None:
+        """Return a whole second close to a revision that `before` never turns into a later revision."""
+        moment = self.time_of(revision)
+        if moment is None:
+            return None
+        following = int(moment) + 1
+        return following if (self.before(following) or 0) <= revision else int(moment)

@@ -173,6 +173,23 @@ class KeyHistory:
         where = "substr(key, 1, ?) = ? AND revision BETWEEN ? AND ? ORDER BY rowid"
         return self._select(where, len(prefix), prefix, first, self._at(last))
 
+    def keys_ever(self, prefix: bytes) -> Iterator[bytes]:
+        """Yield each key under a non-empty prefix that was written at any revision, in order."""
+        rows = self._index.execute(
+            "SELECT DISTINCT key FROM writes WHERE key >= ? AND key < ?", (prefix, prefix_end(prefix))
+        )
+        return (key for (key,) in rows)
+
+    def next_deletion(self, write: KeyWrite) -> KeyWrite | None:
+        """Return the first deletion of a key after this version of it."""
+        where = "key = ? AND revision > ? AND version = 0 ORDER BY revision LIMIT 1"
+        return next(self._select(where, write.key, write.revision), None)
+
+    def value_at(self, key: bytes, at: int | None = None) -> bytes:
+        """Return a key's value at a revision; empty if it is absent."""
+        found = self.get(key, at)
+        return self.value(found) if found else b""
+
     def deletions(self) -> Iterator[KeyWrite]:
         """Yield the deletions of keys whose last version is in the history, newest first."""
         return self._select(f"version = 0 AND revision > ? {_NEWEST}", self.first)

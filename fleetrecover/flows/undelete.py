@@ -1,34 +1,34 @@
-"""`undelete`: create keys of the history again in the running cluster. No key is overwritten or deleted.
+"""`undelete`: bring keys of the history back into the running cluster: select, plan, pause, write, resume and check.
 
-Each transaction creates its keys only if all of them are absent. Repeating the command therefore finishes an interrupted run.
+No key is deleted, and only `--replace` overwrites an object. Repeating the command finishes an interrupted run.
 """
 
 from __future__ import annotations
 
-import io
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import dataclass, replace
-from functools import cached_property, partial
+from dataclasses import dataclass, field, replace
+from functools import cached_property
 from typing import Any
 
 from fleetrecover import limits
-from fleetrecover import steps as s
+from fleetrecover.apply.controllers import LEADER_LEASE, Controllers, find_controllers, paused
+from fleetrecover.apply.distributions import provide_binaries
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.events import Events
+from fleetrecover.apply.undelete import KeyWriter, holds_soon, read_back, unbound_claims
+from fleetrecover.cluster.deletions import deletions
+from fleetrecover.cluster.distributions import lacks_binaries
 from fleetrecover.cluster.losses import Losses
-from fleetrecover.cluster.objects import NAMESPACES
-from fleetrecover.cluster.run_ids import run_paths
+from fleetrecover.cluster.object_lookup import find_object
+from fleetrecover.cluster.objects import NAMESPACES, name_of
 from fleetrecover.cluster.runs import find_open_run
-from fleetrecover.commands import history as commands
-from fleetrecover.commands.base import Probe
-from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.kubernetes import EncryptionKeys, encryption_keys
 from fleetrecover.diagnosis.advice import refuse_without_rights
 from fleetrecover.diagnosis.suggestions import Rerun
-from fleetrecover.errors import CheckFailed, Refused, StoppedPartWay
-from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.errors import CheckFailed, Interrupted, Refused
+from fleetrecover.facts import Survey
 from fleetrecover.flows.history import OpenHistory, history_reader
 from fleetrecover.flows.session import (
     CHANGED,
@@ -40,7 +40,7 @@ from fleetrecover.flows.session import (
     new_run,
     unless_held,
 )
-from fleetrecover.language import _, counted
+from fleetrecover.language import _, counted, joined
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning.undelete import (
     UndeletePlan,
@@ -50,32 +50,60 @@ from fleetrecover.planning.undelete import (
     plan_undelete,
     refuse_terminating,
 )
-from fleetrecover.remote import READ_POLICY, look_at
+from fleetrecover.remote import look_at
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.finder import SnapshotFinder
 from fleetrecover.snapshots.kubernetes import encryption_key
 from fleetrecover.snapshots.transfer import Progress, silent
-from fleetrecover.survey.collect import running_container, take_survey
+from fleetrecover.survey.collect import take_survey
+from fleetrecover.survey.live import RunningMember
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.util.moments import Moment
 from fleetrecover.util.signals import scratch
 
+_Selection = list[tuple[Wanted, int]]
+"""What comes back, each as of its revision."""
+
 
 @dataclass(frozen=True)
 class UndeleteOptions:
-    """The command's arguments. `snapshot` is that of `--from`."""
+    """The command's arguments. `snapshot` is that of `--from`, and `more` are further namespaces or objects."""
 
     wanted: Wanted
     at: Moment | None = None
     snapshot: str = ""
     dry_run: bool = False
+    more: tuple[Wanted, ...] = ()
+    deletion: int = 0
+    replace: bool = False
+
+    def command(self, revision: int) -> Rerun:
+        """Return the same command. `revision` stands for `--at`, because "20m ago" would mean another moment."""
+        words = ["undelete"]
+        if self.deletion:
+            words += ["--deletion", str(self.deletion)]
+        parts = (self.wanted, *self.more)
+        for each in parts:
+            if each.namespace and any(part.object for part in parts):  # --namespace would say where those are
+                words += ["--object", f"namespaces/{each.namespace}"]
+            elif each != Wanted():
+                words += each.options
+        if self.at is not None:
+            words += ["--at", str(revision)]
+        if self.snapshot:
+            words += ["--from", self.snapshot]
+        if self.replace:
+            words.append("--replace")
+        return Rerun(tuple(words))
 
 
 @dataclass(frozen=True)
 class UndeleteReport:
     """A plan and, unless `run` is empty, its result. `moment` and `source` describe the revision and the history.
 
-    `overtaken` counts the keys that someone else created first.
+    `overtaken` counts the keys that someone else wrote first. `replaced` has the last revision of each replaced object.
+    `pauses` are the hosts whose controller managers pause, and `unpaused` says why they cannot. `pause_seconds` lasts until
+    one of them leads again, and is None if none did.
     """
 
     plan: UndeletePlan
@@ -85,6 +113,16 @@ class UndeleteReport:
     run: str = ""
     overtaken: int = 0
     vanished: tuple[bytes, ...] = ()
+    unbound: tuple[bytes, ...] = ()
+    replaced: Mapping[bytes, int] = field(default_factory=dict)
+    pauses: tuple[str, ...] = ()
+    unpaused: str = ""
+    pause_seconds: float | None = None
+
+    @property
+    def created(self) -> int:
+        """The number of keys that this run created."""
+        return len(self.plan.writes) - self.overtaken - len(self.replaced) if self.run else 0
 
 
 @dataclass(frozen=True)
@@ -102,13 +140,16 @@ class UndeleteEnvironment:
 def undelete(means: UndeleteEnvironment, options: UndeleteOptions) -> UndeleteReport:
     """Bring keys back. Raises InputError, Refused, Held before anything was changed; StoppedPartWay, CheckFailed after."""
     survey = _survey(means)
-    wanted = options.wanted
-    if wanted.namespace:  # before the long work
-        refuse_terminating(
-            _Member(survey, means.transport, survey.healthy[0]), [NAMESPACES + wanted.namespace.encode()]
-        )
+    if any(lacks_binaries(survey, node) for node in survey.healthy):  # curl cannot stand in for `etcdctl txn`
+        provide_binaries(survey, means.transport, means.events, survey.healthy)
+        survey = _survey(means)
+    member = RunningMember(survey, means.transport, survey.healthy[0])
+    namespaces = [each.namespace for each in (options.wanted, *options.more) if each.namespace]
+    refuse_terminating(member, [NAMESPACES + name.encode() for name in namespaces])  # before the long work
     with _history(means, survey, options) as history:
-        flow = _Undelete(means, options, survey, history, _revision(history, options))
+        if options.at is not None and options.at.time and history.clock_warning:
+            means.events.note(history.clock_warning)
+        flow = _Undelete(means, options, survey, history, _select(history, options, member), find_controllers(member))
         return carry_out(flow, means)
 
 
@@ -141,9 +182,42 @@ def _history(means: UndeleteEnvironment, survey: Survey, options: UndeleteOption
         yield history
 
 
-def _revision(history: OpenHistory, options: UndeleteOptions) -> int:
+def _select(history: OpenHistory, options: UndeleteOptions, member: RunningMember) -> _Selection:
+    """Turn the options into keys and revisions. Raises UsageError, or Refused if one of them matches nothing."""
+    accident = _keys_of_deletion(history, options.deletion) if options.deletion else None
+    selection = []
+    for typed in (options.wanted, *options.more):
+        wanted = typed
+        if typed.object is not None and (key := find_object(history.keys, typed.object)):
+            refuse_terminating(member, [key])
+            wanted = Wanted(object=name_of(key), keys=frozenset([key]))
+        if accident is not None:
+            wanted = replace(wanted, keys=accident & (wanted.keys or accident))
+        revision = options.deletion or _revision(history, options, wanted)
+        if not any(wanted.matches(each.key) for each in history.keys.under(wanted.prefix or b"", revision)):
+            raise Refused(
+                _(
+                    "{name} matches nothing at {moment}; nothing was changed",
+                    name=typed.options[1],
+                    moment=history.dated(revision),
+                ),
+                hint=_("`{history}` lists what was deleted", history=Rerun(("history",))),
+            )
+        selection.append((wanted, revision))
+    return selection
+
+
+def _keys_of_deletion(history: OpenHistory, revision: int) -> frozenset[bytes]:
+    for deletion in deletions(history.keys, history.clock):
+        if deletion.before == revision and deletion.undelete:
+            return deletion.keys
+    hint = _("`{history}` lists what was deleted", history=Rerun(("history",)))
+    raise history.refusal(_("no deletion is listed at revision {revision}", revision=revision), hint)
+
+
+def _revision(history: OpenHistory, options: UndeleteOptions, wanted: Wanted) -> int:
     """Return the revision whose keys come back. Raises Refused if it cannot be reached."""
-    wanted, keys = options.wanted, history.keys
+    keys = history.keys
     hint = _("`fleetrecover snapshot list` shows the snapshots; --from takes the objects from one of them")
     if history.unpaired:
         command = Rerun(("undelete", *wanted.options, "--from", list(history.unpaired)[-1]))
@@ -158,39 +232,10 @@ def _revision(history: OpenHistory, options: UndeleteOptions) -> int:
         if began is None and wanted.namespace and keys.get(NAMESPACES + wanted.namespace.encode()):
             command = Rerun(("history", *wanted.options))
             hint = _("the namespace exists; `{history}` lists what was deleted in it", history=command)
+        elif began is None and wanted.keys:
+            hint = _("the object exists; `{history}` lists its versions", history=Rerun(("history", *wanted.options)))
         raise history.refusal(problem, hint)
     return began - 1
-
-
-@dataclass(frozen=True)
-class _Member:
-    """Linearizable reads through one member."""
-
-    survey: Survey
-    transport: Transport
-    node: NodeFacts
-
-    @property
-    def ctl(self) -> Etcdctl:
-        container = running_container(self.survey.fleet, self.node)
-        assert container is not None  # it is healthy
-        return runtime_of(self.survey.fleet, self.node.host).ctl(container)
-
-    def read(self, text: bytes) -> dict[bytes, commands.StoredKey]:
-        probe = Probe(commands.transaction(self.ctl, "read-keys"), commands.parse_transaction)
-        command = replace(probe.command, in_place=False)
-        result = READ_POLICY.run(lambda: self.transport.upload(self.node.host, command, io.BytesIO(text)))
-        return NodeReader(self.node.host, self.transport).parse(probe, result).keys
-
-    def existing(self, keys: Iterable[bytes]) -> set[bytes]:
-        return {key for batch in commands.batches((key, 0) for key in keys) for key in self.read(commands.reads(batch))}
-
-    def values(self, keys: Iterable[bytes]) -> Mapping[bytes, bytes]:
-        pages = (self.read(commands.reads(batch, values=True)) for batch in commands.batches((key, 0) for key in keys))
-        return {key: found.value for page in pages for key, found in page.items()}
-
-    def keys_under(self, prefix: bytes) -> Iterable[bytes]:
-        return self.read(commands.reads([prefix], prefix=True))
 
 
 @dataclass(frozen=True)
@@ -199,11 +244,19 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
     options: UndeleteOptions
     survey: Survey
     history: OpenHistory
-    revision: int
+    selection: _Selection
+    controllers: Controllers
     command = "undelete"
 
+    @property
+    def moment(self) -> str:
+        return joined(", ", map(self.history.dated, sorted({revision for __, revision in self.selection})))
+
     def report(self, plan: UndeletePlan, outcome: str) -> UndeleteReport:
-        return UndeleteReport(plan, self.history.dated(self.revision), self.history.source, outcome)
+        report = UndeleteReport(plan, self.moment, self.history.source, outcome, pauses=self.controllers.left_paused)
+        if plan.races:
+            return replace(report, pauses=self.controllers.hosts or report.pauses, unpaused=self.controllers.obstacle)
+        return report
 
     @cached_property
     def api_keys(self) -> list[frozenset[str]]:
@@ -227,85 +280,117 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
         survey = self.survey if agreed is None else _survey(self.means)
         if {each.cluster_id for each in survey.serving} != {each.cluster_id for each in self.survey.serving}:
             raise Refused(CHANGED, hint=_("run the same command again"))
-        member = _Member(survey, self.means.transport, survey.healthy[0])
-        plan = plan_undelete(self.history.keys, self.options.wanted, self.revision, member, self.missing_key)
-        if not (plan.writes or plan.existing or plan.left_out):
-            raise Refused(
-                _(
-                    "{name} matches nothing at {moment}; nothing was changed",
-                    name=self.options.wanted.options[1],
-                    moment=self.history.dated(self.revision),
-                ),
-                hint=_("`{history}` lists what was deleted", history=Rerun(("history",))),
-            )
-        if self.options.dry_run or not plan.writes:
-            return NothingToDo(self.report(plan, "dry-run" if self.options.dry_run else "nothing"))
+        member = RunningMember(survey, self.means.transport, survey.healthy[0])
+        (wanted, revision), *more = self.selection
+        plan = plan_undelete(
+            self.history.keys,
+            wanted,
+            revision,
+            member,
+            self.missing_key,
+            more=more,
+            replace=self.options.replace,
+            paused=bool(self.controllers.hosts),
+        )
+        if self.options.dry_run:
+            return NothingToDo(self.report(plan, "dry-run"))
+        if not plan.writes and not self.controllers.left_paused:
+            # An earlier run may have been interrupted before its check, or have failed it.
+            return NothingToDo(self.judged(self.checked(self.report(plan, "nothing"), member, set())))
         return Observation(survey, agreed.run if agreed else new_run(survey), plan)
 
     def list_losses(self, seen: Observation[UndeletePlan]) -> Losses:
-        return replace(seen.plan.objects, target=self.history.dated(self.revision))
+        return replace(seen.plan.objects, target=self.moment)
 
     def confirm(self, seen: Observation[UndeletePlan]) -> None:
         self.means.confirm(self.report(seen.plan, "planned"))
 
     def compare(self, agreed: Observation[UndeletePlan], fresh: Observation[UndeletePlan]) -> None:
-        if not set(fresh.plan.writes) <= set(agreed.plan.writes):
+        # The operator agreed to give up the listed versions, and no later ones.
+        same_losses = set(fresh.plan.replaces.values()) <= set(agreed.plan.replaces.values())
+        if not same_losses or not set(fresh.plan.writes) <= set(agreed.plan.writes):
             raise Refused(CHANGED, hint=_("run the same command again"))
 
     def begun(self, seen: Observation[UndeletePlan]) -> Mapping[str, Any]:
-        return {"revision": self.revision, "source": self.history.source, "cautions": list(seen.plan.cautions)}
+        return {"revision": seen.plan.revision, "source": self.history.source, "cautions": list(seen.plan.cautions)}
 
     def work(self, seen: Observation[UndeletePlan], grip: RunHandle) -> UndeleteReport:
-        survey, keys = seen.survey, self.history.keys
-        driver = Driver(survey, self.means.transport, grip.token, grip.journal, self.means.events, self.means.sleep)
-        writer, witness = (_Member(survey, self.means.transport, survey.healthy[at]) for at in (0, -1))
-        writes = {each.key: each for each in seen.plan.writes}
-        batches = list(commands.batches((each.key, each.size) for each in writes.values()))
-        ours: set[bytes] = set()
-        due = time.monotonic() + limits.TELL_AFTER
-        for batch in batches:
-            ours |= self.create(driver, writer, seen.run, {key: keys.value(writes[key]) for key in batch})
-            if time.monotonic() >= due:
-                due = time.monotonic() + limits.TELL_AGAIN
-                self.means.events.note(_("created {done:,} of {total:,} keys", done=len(ours), total=len(writes)))
-        vanished: list[bytes] = []
-        for batch in batches:
-            found = witness.read(commands.reads(batch, values=True))
-            # A controller may have updated the object since.
-            unchanged = (key for key in ours.intersection(found) if found[key].version == 1)
-            vanished += [key for key in unchanged if found[key].value != keys.value(writes[key])]
-            vanished += [key for key in batch if key not in found]
-        outcome = "check-failed" if vanished else "undeleted"
-        done = self.report(seen.plan, outcome)
-        return replace(done, run=seen.run, overtaken=len(writes) - len(ours), vanished=tuple(vanished))
+        command = str(self.options.command(seen.plan.revision))
+        try:
+            return self.write_and_check(seen, grip, command)
+        except KeyboardInterrupt:
+            hint = _("`{undelete}` finishes the run", undelete=command)
+            raise Interrupted(_("interrupted; a part of the objects may be back"), hint=hint) from None
 
-    def create(self, driver: Driver, member: _Member, run: str, values: Mapping[bytes, bytes]) -> set[bytes]:
-        """Create the keys that are absent, and return those that this run is known to have created."""
-        node, action = member.node, commands.create_keys(member.ctl)
-        step, left = s.Step(node.name, run_paths(node, run), ""), dict(values)
-        for __ in values:  # each failed comparison shows another key that a controller has created
-            text = commands.creates(list(left.items()))
-            result = driver.push(step, action, partial(io.BytesIO, text))
-            if Probe(action.command, commands.parse_transaction).parse(result).succeeded:
-                return set(left)
-            there = member.existing(left)
-            if not (left := {key: value for key, value in left.items() if key not in there}):
-                return set()
-        raise StoppedPartWay(
-            _("other clients keep creating and deleting these keys"), hint=_("run the same command again")
+    def write_and_check(self, seen: Observation[UndeletePlan], grip: RunHandle, command: str) -> UndeleteReport:
+        survey, plan, means = seen.survey, seen.plan, self.means
+        report = replace(self.report(plan, "undeleted"), run=seen.run)
+        driver = Driver(survey, means.transport, grip.token, grip.journal, means.events, means.sleep)
+        writer = KeyWriter(
+            driver, RunningMember(survey, means.transport, survey.healthy[0]), seen.run, self.history.keys
         )
+        witness = RunningMember(survey, means.transport, survey.healthy[-1])
+
+        begun = time.monotonic()
+        with paused(driver, seen.run, report.pauses, command):
+            writer.write(plan)
+        if report.pauses and self.await_leader(witness):
+            report = replace(report, pause_seconds=round(time.monotonic() - begun, 1))
+        if report.pauses or report.unpaused:
+            means.events.note(_("checking what the controllers do with the objects"))
+            means.sleep(limits.CONTROLLERS_SETTLE)
+
+        written = writer.created | writer.replaced.keys()
+        report = replace(report, overtaken=len(plan.writes) - len(written), replaced=writer.replaced)
+        return self.checked(report, witness, written)
+
+    def await_leader(self, member: RunningMember) -> bool:
+        """Wait until a controller manager renews the leader's Lease, which first has to expire. Return whether one did."""
+        before = member.values([LEADER_LEASE])
+        if not before:  # they run without an election
+            return True
+        self.means.events.note(_("kube-controller-manager is started; waiting for its leader election"))
+        return holds_soon(lambda: member.values([LEADER_LEASE]) != before, self.means.sleep)
+
+    def checked(self, report: UndeleteReport, witness: RunningMember, written: set[bytes]) -> UndeleteReport:
+        """Add to the report the objects that are not back after all."""
+        plan, keys = report.plan, self.history.keys
+        expected = (*plan.writes, *plan.back)
+        unbound = unbound_claims(witness, keys, expected, self.means.sleep) if self.controllers.exist else []
+        vanished, conflicts = read_back(witness, keys, expected, written)
+        plan = replace(plan, conflicts=(*plan.conflicts, *conflicts))
+        report = replace(report, plan=plan, vanished=tuple(vanished), unbound=tuple(unbound))
+        return replace(report, outcome="check-failed") if _failures(report) else report
 
     def ended(self, result: UndeleteReport) -> Mapping[str, Any]:
-        return {"outcome": result.outcome, "created": len(result.plan.writes) - result.overtaken}
+        return {"outcome": result.outcome, "created": result.created}
 
     def judged(self, result: UndeleteReport) -> UndeleteReport:
+        failures = _failures(result)
+        if not failures:
+            return result
+        # The error takes the place of the result's screen.
+        if others := [key_name(each.earlier.key) for each in result.plan.conflicts]:
+            failures.append(_("made again or overwritten: {names}", names=", ".join(others)))
+        for key, revision in result.replaced.items():
+            failures.append(_("the replaced {name} is at revision {revision}", name=key_name(key), revision=revision))
         if result.vanished:
-            raise CheckFailed(
-                _(
-                    "{keys} disappeared again or changed: {names}",
-                    keys=counted(len(result.vanished), "key"),
-                    names=", ".join(map(key_name, result.vanished[:5])),
-                ),
-                hint=_("Kubernetes deletes an object whose owner is gone. Bring the owner back first"),
-            )
-        return result
+            hint = _("stop any operator or GitOps tool that deletes them, then run the same command again")
+        elif result.unbound:
+            hint = _("`kubectl get pv` shows whether the old volumes exist, and which claims they have")
+        else:
+            hint = _("read the log of kube-controller-manager, then run the same command again")
+        raise CheckFailed(joined("; ", failures), hint=hint)
+
+
+def _failures(report: UndeleteReport) -> list[str]:
+    failures: list[str] = []
+    if report.pauses and report.pause_seconds is None:
+        failures.append(_("no controller manager became the leader, so the result is unknown"))
+    if report.vanished:
+        names = ", ".join(map(key_name, report.vanished))
+        keys = counted(len(report.vanished), "key")
+        failures.append(_("{keys} disappeared again or changed: {names}", keys=keys, names=names))
+    if report.unbound:
+        failures.append(_("not bound to the old volume: {names}", names=", ".join(map(key_name, report.unbound))))
+    return failures

@@ -69,16 +69,27 @@ def start(lab: HostAccess) -> None:
         _start_static_pods(lab, spec, files)
 
 
+def spread(lab: HostAccess) -> None:
+    """Start a control plane on each further host too, with the first one's certificates. Only on Docker."""
+    first, *others = lab.state.hosts
+    names = lab.shell(first.name, f"ls {SSL}/control-plane").split()
+    files = {name: lab.shell(first.name, f"cat {SSL}/control-plane/{name}").encode() for name in names}
+    for spec in others:
+        _start_containers(lab, spec, files)
+    for spec in others:
+        wait_until(client(lab.state, spec).is_ready, _("the API server to be ready"), timeout=STARTUP, interval=0.5)
+
+
 def kubeconfig_path(state: LabState) -> Path:
     """Return the administrator's kubeconfig, for kubectl on this machine."""
     return state.path / "kubeconfig"
 
 
-def client(state: LabState) -> ApiClient:
-    """Return a client on this machine with cluster administrator permissions."""
+def client(state: LabState, spec: HostSpec | None = None) -> ApiClient:
+    """Return a client on this machine with cluster administrator permissions, by default of the first host."""
     folder = state.path / "pki"
     tls = Tls(folder / "api-ca.pem", folder / "api-admin.pem", folder / "api-admin-key.pem")
-    return ApiClient(state.hosts[0].address, tls)
+    return ApiClient((spec or state.hosts[0]).address, tls)
 
 
 def _image(version: str, name: str) -> tuple[str, Path]:
@@ -94,7 +105,9 @@ def _issue_certificates(state: LabState) -> dict[str, bytes]:
     for name, body in (("ca", authority.certificate), ("admin", admin.certificate), ("admin-key", admin.key)):
         host.write_private(state.path / "pki" / f"api-{name}.pem", body)
     pairs = {
-        "apiserver": authority.issue(API_SERVER, [state.hosts[0].address, "127.0.0.1"], ["kubernetes"]),
+        "apiserver": authority.issue(
+            API_SERVER, [*(each.address for each in state.hosts), "127.0.0.1"], ["kubernetes"]
+        ),
         "apiserver-kubelet-client": authority.issue("kubelet-client", [], []),
         "front-proxy-client": front_proxy.issue("front-proxy-client", [], []),
         "controller-manager": authority.issue(f"system:{CONTROLLER_MANAGER}", [], []),

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import islice
+from functools import cached_property
 from typing import Protocol
 
 from fleetrecover import bounds
@@ -12,27 +12,32 @@ from fleetrecover.cluster import objects
 from fleetrecover.cluster.deletions import deletion_began
 from fleetrecover.cluster.losses import REGISTRY, Effect, Losses, summarize
 from fleetrecover.cluster.objects import (
-    DEFINITIONS,
+    CLAIMS,
     NAMESPACES,
-    SERVICES,
     VOLUMES,
     ObjectMetadata,
     ObjectName,
     name_of,
 )
+from fleetrecover.cluster.removals import has_expired
+from fleetrecover.commands.history import batches
 from fleetrecover.diagnosis.suggestions import Rerun
+from fleetrecover.diagnosis.terminating import kubectl, retain_advice, retain_command
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
-from fleetrecover.language import _
+from fleetrecover.language import _, joined
+from fleetrecover.planning.undelete_cautions import service_cautions, volume_cautions
+from fleetrecover.planning.undelete_order import concerns_controllers, ordered, owner_chain
 
 
 @dataclass(frozen=True)
 class Wanted:
-    """What to bring back. Exactly one field is set."""
+    """What to bring back. One of the first three fields is set, or `keys`, which narrows them if both are."""
 
     namespace: str = ""
     object: ObjectName | None = None
     prefix: bytes | None = None
+    keys: frozenset[bytes] | None = None
 
     @property
     def options(self) -> tuple[str, str]:
@@ -43,13 +48,19 @@ class Wanted:
 
     def matches(self, key: bytes) -> bool:
         """Return whether a key is wanted. Heartbeats in a namespace are not."""
+        if self.keys is not None and key not in self.keys:
+            return False
         if self.prefix is not None:
             return key.startswith(self.prefix) and key != b"compact_rev_key"
-        part = f"/{self.object.name if self.object else self.namespace}".encode()
-        name = name_of(key) if part in key else None
-        if name is None or self.object is not None:
-            return name is not None and self.object is not None and name.is_meant_by(self.object)
-        return name.namespace == self.namespace or key == NAMESPACES + self.namespace.encode()
+        if self.object is not None:
+            name = name_of(key)
+            return name is not None and name.is_meant_by(self.object)
+        if not self.namespace:
+            return self.keys is not None
+        own = NAMESPACES + self.namespace.encode()
+        if self.namespace.encode() not in key:  # much faster than parsing it
+            return False
+        return key == own or own in objects.containers_of(key)
 
 
 class RunningCluster(Protocol):
@@ -74,14 +85,43 @@ class Obstacle:
 
 
 @dataclass(frozen=True)
+class Conflict:
+    """A wanted key that holds something else than `earlier` now. `state` is "made-again" or "overwritten".
+
+    `fingerprint` identifies what it holds. `protected` says why `--replace` leaves it alone, and `steps` what to do instead.
+    """
+
+    earlier: KeyWrite
+    state: str
+    fingerprint: bytes = field(default=b"", repr=False)
+    protected: str = ""
+    steps: tuple[str, ...] = ()
+
+
+def fingerprint(key: bytes, value: bytes) -> bytes:
+    """Identify an object and its content. An update of its status is no change."""
+    meta = objects.metadata_or_empty(value)
+    return f"{meta.uid} {meta.terminating} ".encode() + objects.content_digest(key, value)
+
+
+@dataclass(frozen=True)
 class UndeletePlan:
-    """The `writes` to repeat, in order, and a count of the wanted keys that exist. It holds no value."""
+    """The `writes` to repeat, in order, and a count of the wanted keys that exist. It holds no value.
+
+    Of the existing keys, `replaces` are among the writes, `conflicts` stay as they are, and `back` were written by an earlier
+    run. `races` says that controllers would act on a part of the writes. `lacks_data`: a volume was probably destroyed.
+    """
 
     revision: int
     writes: tuple[KeyWrite, ...]
     existing: int
     left_out: Mapping[Obstacle, tuple[bytes, ...]] = field(default_factory=dict)
     cautions: tuple[str, ...] = ()
+    conflicts: tuple[Conflict, ...] = ()
+    replaces: Mapping[bytes, Conflict] = field(default_factory=dict)
+    back: tuple[KeyWrite, ...] = ()
+    races: bool = False
+    lacks_data: bool = False
 
     @property
     def objects(self) -> Losses:
@@ -90,13 +130,19 @@ class UndeletePlan:
 
     @property
     def is_partial(self) -> bool:
-        """Whether keys stay missing that their owner will not create again."""
-        return any(obstacle not in (_LEASED, _REPLACED, _TERMINATING) for obstacle in self.left_out)
+        """Whether something stays missing that its owner will not create again."""
+        return bool(self.conflicts or self.lacks_data or self.left_out.keys() - _HARMLESS)
 
 
 _LEASED = Obstacle("leased", _("they had an etcd lease, so their owner writes them again"))
 _REPLACED = Obstacle("controlled", _("their controller exists and creates what it needs"))
 _TERMINATING = Obstacle("terminating", _("their deletion had already begun at that moment"))
+_EXPIRED = Obstacle("routine", _("they belong to a finished Job or an old Helm revision"))
+_HARMLESS = frozenset({_LEASED, _REPLACED, _TERMINATING, _EXPIRED})
+_ORPHANED = Obstacle("owner", _("their owner is gone or was made again, so Kubernetes would delete them"))
+_STILL_TERMINATING = Obstacle(
+    "still-terminating", _("they are still terminating; `fleetrecover history` shows how to keep a claim's data")
+)
 
 
 def last_deletion(history: KeyHistory, wanted: Wanted) -> int | None:
@@ -104,90 +150,265 @@ def last_deletion(history: KeyHistory, wanted: Wanted) -> int | None:
 
     Raises Refused if a namespace's value is encrypted, because its contents are deleted long before its key is.
     """
-    own = NAMESPACES + wanted.namespace.encode()
-    ends = (each for each in history.deletions() if (wanted.matches(each.key) if wanted.object else each.key == own))
-    end = next(ends, None)
-    before = history.get(end.key, end.revision - 1) if end else None
-    if wanted.namespace and before is not None and objects.metadata(history.value(before)) is None:
-        raise Refused(
-            _("namespace {name} is stored encrypted, so the start of its deletion is unknown", name=wanted.namespace),
-            hint=_("`{history}` prints the --at to use", history=Rerun(("history", *wanted.options))),
-        )
-    return None if end is None else deletion_began(history, end)
+    for end in history.deletions():
+        if wanted.object and wanted.matches(end.key):
+            return deletion_began(history, end)
+        if end.key != NAMESPACES + wanted.namespace.encode():
+            continue
+        if objects.metadata(history.value_at(end.key, end.revision - 1)) is None:
+            raise Refused(
+                _(
+                    "namespace {name} is stored encrypted, so the start of its deletion is unknown",
+                    name=wanted.namespace,
+                ),
+                hint=_("`{history}` prints the --at to use", history=Rerun(("history", *wanted.options))),
+            )
+        return deletion_began(history, end)
+    return None
 
 
 def refuse_terminating(cluster: RunningCluster, keys: Iterable[bytes]) -> None:
     """Raise Refused if one of these namespaces or objects is being deleted. Its controller would delete our keys too."""
     for key, value in cluster.values(keys).items():
-        if objects.is_terminating(value):
-            raise Refused(
-                _("{name} is still terminating; nothing was changed", name=name_of(key)),
-                hint=_("wait until kubectl no longer shows it, then run the same command again"),
-            )
+        if not objects.is_terminating(value):
+            continue
+        # Once the deletion has finished, a volume with the policy Delete is destroyed.
+        retain = retain_advice(key, cluster.keys_under, cluster.values)
+        then = _("`fleetrecover history` shows what holds the deletion up. After its end, run the same command again")
+        raise Refused(
+            _("{name} is still terminating; nothing was changed", name=name_of(key)),
+            hint=joined("\n", filter(None, (retain, then))),
+        )
 
 
 def plan_undelete(
-    history: KeyHistory, wanted: Wanted, revision: int, cluster: RunningCluster, missing_key: Callable[[bytes], str]
+    history: KeyHistory,
+    wanted: Wanted,
+    revision: int,
+    cluster: RunningCluster,
+    missing_key: Callable[[bytes], str],
+    *,
+    more: Sequence[tuple[Wanted, int]] = (),
+    replace: bool = False,
+    paused: bool = False,
 ) -> UndeletePlan:
-    """Plan to create the wanted keys of a revision that are absent now. Raises Refused.
+    """Plan to bring back the wanted keys of a revision, and `more` of other revisions. Raises Refused.
 
-    `missing_key` returns the name of a value's encryption key if an API server lacks it.
+    `missing_key` returns the name of a value's encryption key if an API server lacks it. `paused` says that the controller
+    managers can be paused for the writes.
     """
-    under = history.under(REGISTRY.encode() if wanted.prefix is None else wanted.prefix, revision)
-    then = list(islice((each for each in under if wanted.matches(each.key)), bounds.DELETED_KEYS + 1))
-    if len(then) > bounds.DELETED_KEYS:
-        raise Refused(
-            _("more than {count:,} keys match; nothing was changed", count=bounds.DELETED_KEYS),
-            hint=_("bring them back in parts, with a longer --prefix each"),
-        )
-    if wanted.object is not None and len(then) > 1:
-        names = ", ".join(str(name_of(each.key)) for each in then)
-        raise Refused(_("{name} can mean several objects: {names}", name=wanted.object, names=names))
-    needs = {each.key: [key for key in _needs(each.key) if history.get(key, revision)] for each in then}
-    needed = {key for keys in needs.values() for key in keys}
-    refuse_terminating(
-        cluster, needed | {each.key for each in then if wanted.object or each.key.startswith(NAMESPACES)}
-    )
-    existing = cluster.existing(needs.keys() | needed)
-    absent = [each for each in then if each.key not in existing]
-    meta = {each.key: objects.metadata(history.value(each)) or ObjectMetadata() for each in absent}
-    owners = {each.uid: each for each in meta.values() if each.uid and not each.terminating}
+    planner = _Planner(history, cluster, missing_key)
+    for each, at in ((wanted, revision), *more):
+        planner.select(each, at)
+    planner.read_containers()
+    planner.compare_with_cluster(replace=replace)
+    planner.leave_out_impossible()
+    planner.leave_out_orphans()
+    return planner.finish(revision, paused=paused)
 
-    def obstacle(write: KeyWrite) -> Obstacle | None:
-        own = meta[write.key]
-        if write.lease or own.terminating:
-            return _LEASED if write.lease else _TERMINATING
-        # Its controller has replaced it, or the garbage collector would delete it again.
-        if own.controller and own.controller not in owners and not wanted.object and _is_replaceable(write.key):
-            return _REPLACED
-        if name := missing_key(history.value(write)):
-            # One such value makes every list of its kind fail.
+
+class _Planner:
+    """The steps of `plan_undelete`, in their order."""
+
+    def __init__(self, history: KeyHistory, cluster: RunningCluster, missing_key: Callable[[bytes], str]) -> None:
+        self.history = history
+        self.cluster = cluster
+        self.missing_key = missing_key
+        self.wanted: dict[bytes, KeyWrite] = {}
+        self.moments: dict[bytes, int] = {}
+        self.named: set[bytes] = set()  # asked for by --object
+        self.absent_containers: set[bytes] = set()
+        self.coming: dict[bytes, ObjectMetadata] = {}
+        self.existing = 0
+        self.back: list[KeyWrite] = []
+        self.conflicts: dict[bytes, Conflict] = {}
+        self.left_out: dict[bytes, Obstacle] = {}
+
+    def value(self, key: bytes) -> bytes:
+        return self.history.value(self.wanted[key])
+
+    def select(self, wanted: Wanted, revision: int) -> None:
+        keys = []
+        for write in self.history.under(wanted.prefix or b"", revision):
+            if not wanted.matches(write.key):
+                continue
+            keys.append(write.key)
+            self.wanted[write.key] = write
+            self.moments[write.key] = revision
+            if len(self.wanted) > bounds.DELETED_KEYS:
+                raise Refused(
+                    _("more than {count:,} keys match; nothing was changed", count=bounds.DELETED_KEYS),
+                    hint=_("bring them back in parts, with a longer --prefix each"),
+                )
+        if wanted.object is not None:
+            if len(keys) > 1:
+                names = ", ".join(map(key_name, keys))
+                raise Refused(_("{name} can mean several objects: {names}", name=wanted.object, names=names))
+            self.named.update(keys)
+
+    def read_containers(self) -> None:
+        """Find out which of the namespaces and definitions that the objects need are absent."""
+        needed = set()
+        for key, revision in self.moments.items():
+            if key.startswith(NAMESPACES):
+                needed.add(key)
+            for container in objects.containers_of(key):
+                if container not in needed and self.history.get(
+                    container, revision
+                ):  # a built-in kind has no definition
+                    needed.add(container)
+        refuse_terminating(self.cluster, needed | self.named)
+        self.absent_containers = needed - self.cluster.existing(needed)
+
+    def compare_with_cluster(self, *, replace: bool) -> None:
+        for batch in batches((key, write.size) for key, write in self.wanted.items()):
+            current = self.cluster.values(batch)
+            for key in batch:
+                if key in current:
+                    self.compare(key, current[key])
+                conflict = self.conflicts.get(key)
+                if key not in current or (replace and conflict and not conflict.protected):
+                    self.coming[key] = objects.metadata_or_empty(self.value(key))
+
+    def compare(self, key: bytes, now: bytes) -> None:
+        write, then = self.wanted[key], self.value(key)
+        self.existing += 1
+        is_heartbeat = key.startswith(REGISTRY.encode()) and name_of(key) is None
+        if write.lease or is_heartbeat or objects.is_terminating(then) or objects.is_replaceable(key, then):
+            return
+        if objects.is_terminating(now):
+            self.left_out[key] = _STILL_TERMINATING
+        elif state := objects.difference(key, then, now):
+            protected = self.protection(key, now, state)
+            steps = self.steps_to_swap_claim(key, now) if protected else ()
+            self.conflicts[key] = Conflict(write, state, fingerprint(key, now), protected, steps)
+        elif self.history.next_deletion(write) and not objects.is_derived(key, then):
+            self.back.append(write)
+
+    def protection(self, key: bytes, now: bytes, state: str) -> str:
+        """Return why replacing an object could destroy data: Kubernetes reclaims a volume whose claim has gone."""
+        meta = objects.metadata(now)
+        if key.startswith((CLAIMS, VOLUMES)):
+            partner = objects.volume_of(now) if key.startswith(CLAIMS) else objects.claim_uid(now)
+            if partner or meta is None:  # an encrypted one may be bound
+                return _("--replace never replaces a bound claim or volume")
+        if state == "made-again" and meta is not None and meta.uid in self.claim_owners:
+            return _("--replace leaves it, because Kubernetes would delete the claims that it owns")
+        return ""
+
+    @cached_property
+    def claim_owners(self) -> set[str]:
+        """The uids of the objects that own a claim now, directly or through others."""
+        uids: set[str] = set()
+        level = self.cluster.values(self.cluster.keys_under(CLAIMS))
+        while level:
+            metas = [objects.metadata_or_empty(value) for value in level.values()]
+            metas = [meta for meta in metas if not uids.issuperset(meta.owners)]
+            for meta in metas:
+                uids.update(meta.owners)
+            level = self.cluster.values(self.owner_keys(metas).values())
+        return uids
+
+    def owner_keys(self, metas: Collection[ObjectMetadata]) -> dict[str, bytes]:
+        """Return the key of each of these objects' owners by its uid, as far as the history shows it."""
+        uids = {uid for meta in metas for uid in meta.owners}
+        names = {name for meta in metas for name in meta.owner_names}
+        found: dict[str, bytes] = {}
+        if not uids:
+            return found
+        for key in self.history.keys_ever(REGISTRY.encode()):
+            if key.rpartition(b"/")[2].decode(errors="replace") not in names:
+                continue
+            for write in self.history.versions(key):
+                uid = objects.metadata_or_empty(self.history.value(write)).uid
+                if uid in uids:
+                    found[uid] = key
+        return found
+
+    def steps_to_swap_claim(self, key: bytes, now: bytes) -> tuple[str, ...]:
+        """Return how to get a claim back on its old volume by hand, and keep the new volume too."""
+        name = name_of(key)
+        old, new = objects.volume_of(self.value(key)), objects.volume_of(now)
+        if name is None or not key.startswith(CLAIMS) or not new or old in ("", new):
+            return ()
+        if not self.cluster.existing([VOLUMES + old.encode()]):
+            return (_("Its old volume {volume} is gone.", volume=old),)
+        undelete = Rerun(("undelete", "--object", str(name), "--at", str(self.moments[key])))
+        return (
+            _("Keep both volumes: `{retain}`", retain=retain_command((old, new))),
+            _("Stop its pods and whatever made it again, then `{delete}`", delete=kubectl("delete", name)),
+            _("Bring the old claim back: `{undelete}`", undelete=undelete),
+        )
+
+    def leave_out_impossible(self) -> None:
+        # Containers first: whether they come back decides about their contents.
+        for key in sorted(self.coming, key=lambda key: key not in self.absent_containers):
+            if obstacle := self.obstacle(key):
+                self.left_out[key] = obstacle
+                del self.coming[key]
+
+    def obstacle(self, key: bytes) -> Obstacle | None:
+        write = self.wanted[key]
+        if write.lease:  # without its lease it would never expire
+            return _LEASED
+        if self.coming[key].terminating:  # Kubernetes would finish that deletion
+            return _TERMINATING
+        if key not in self.named and has_expired(self.history, write):
+            return _EXPIRED
+        if name := self.missing_key(self.value(key)):  # one such value makes every list of its kind fail
             reason = _("an API server lacks their encryption key {name}; add it, then run this again", name=name)
             return Obstacle("encryption-key", reason)
-        gone = (key for key in needs[write.key] if key not in existing and (key not in meta or meta[key].terminating))
-        return next((_gone(key) for key in gone), None)
+        for container in objects.containers_of(key):
+            if container in self.absent_containers and container not in self.coming:
+                return _gone(container)
+        return None
 
-    left_out: dict[Obstacle, list[bytes]] = {}
-    writes: list[KeyWrite] = []
-    for write in absent:
-        found = obstacle(write)
-        left_out.setdefault(found, []).append(write.key) if found else writes.append(write)
-    # An owner can be younger than what it adopted. A dependent without its owner would be garbage collected.
-    writes.sort(key=lambda each: (each.key not in needed, _depth(meta[each.key], owners), each.created, each.key))
-    cautions = (*_volumes(history, revision, writes, cluster), *_services(history, writes, cluster))
-    listed = {reason: tuple(keys) for reason, keys in left_out.items()}
-    return UndeletePlan(revision, tuple(writes), len(then) - len(absent), listed, cautions)
+    def leave_out_orphans(self) -> None:
+        """Leave out what the garbage collector would delete again, and the pods that a controller has replaced."""
+        owners = self.owner_keys(self.coming.values())
+        alive = set()
+        for value in self.cluster.values(set(owners.values()) - self.coming.keys()).values():
+            if not objects.is_terminating(value):
+                alive.add(objects.metadata_or_empty(value).uid)
+        by_uid = {meta.uid: key for key, meta in self.coming.items()}
+        # Owners first, so that what they own is left out with them.
+        for key in sorted(self.coming, key=lambda key: len(owner_chain(key, self.coming, by_uid))):
+            meta = self.coming[key]
+            if not meta.owners or any(by_uid.get(uid) in self.coming for uid in meta.owners):
+                continue
+            # An owner that the history does not show may be encrypted, and exist.
+            if all(uid in owners and uid not in alive for uid in meta.owners):
+                self.left_out[key] = self.left_out.get(owners[meta.owners[0]], _ORPHANED)
+            elif key not in self.named and self.is_up_to_its_controller(key):
+                self.left_out[key] = _REPLACED
+            else:
+                continue
+            del self.coming[key]
 
+    def is_up_to_its_controller(self, key: bytes) -> bool:
+        value = self.value(key)
+        return objects.is_replaceable(key, value) or objects.has_finished(key, value)
 
-def _needs(key: bytes) -> Iterator[bytes]:
-    """Yield the keys of the namespace and the definition that an object would need."""
-    if (name := name_of(key)) is not None:
-        yield from [NAMESPACES + name.namespace.encode()] if name.namespace else []
-        yield from [DEFINITIONS + name.kind.encode()] if "." in name.kind else []
-
-
-def _is_replaceable(key: bytes) -> bool:
-    return key.startswith((b"/registry/pods/", b"/registry/endpointslices/"))
+    def finish(self, revision: int, *, paused: bool) -> UndeletePlan:
+        writes = ordered(self.history, self.wanted, self.coming, paused=paused)
+        left_out: dict[Obstacle, list[bytes]] = {}
+        for key, obstacle in self.left_out.items():
+            left_out.setdefault(obstacle, []).append(key)
+        replaces = {key: each for key, each in self.conflicts.items() if key in self.coming}
+        volumes = list(volume_cautions(self.history, writes, self.cluster.values))
+        services = service_cautions(self.history, writes, self.cluster.keys_under, self.cluster.values)
+        return UndeletePlan(
+            revision,
+            writes,
+            self.existing,
+            {obstacle: tuple(keys) for obstacle, keys in left_out.items()},
+            cautions=(*volumes, *services),
+            conflicts=tuple(each for key, each in self.conflicts.items() if key not in replaces),
+            replaces=replaces,
+            back=tuple(self.back),
+            races=any(concerns_controllers(key, meta) for key, meta in self.coming.items()),
+            lacks_data=bool(volumes),
+        )
 
 
 def _gone(key: bytes) -> Obstacle:
@@ -197,53 +418,6 @@ def _gone(key: bytes) -> Obstacle:
         return Obstacle("namespace", _("their namespace is gone; `{undelete}` brings it back", undelete=command))
     command = Rerun(("undelete", "--object", f"crd/{name}"))
     return Obstacle("definition", _("their definition is gone; `{undelete}` brings it back", undelete=command))
-
-
-def _depth(own: ObjectMetadata, owners: Mapping[str, ObjectMetadata]) -> int:
-    """Return the length of the longest chain of owners that come back too. A cycle ends at a fixed length."""
-    level, depth = {own}, 0
-    while depth < 16 and (level := {owners[uid] for each in level for uid in each.owners if uid in owners}):
-        depth += 1
-    return depth
-
-
-def _volumes(history: KeyHistory, revision: int, writes: Sequence[KeyWrite], cluster: RunningCluster) -> Iterator[str]:
-    claims = (each for each in writes if each.key.startswith(b"/registry/persistentvolumeclaims/"))
-    volumes = {VOLUMES + name.encode(): each.key for each in claims if (name := objects.volume_of(history.value(each)))}
-    there = cluster.existing(volumes) | {each.key for each in writes}
-    for key in sorted(volumes.keys() | {each.key for each in writes if each.key.startswith(VOLUMES)}):
-        then, volume, claim = history.get(key, revision), name_of(key), name_of(volumes.get(key, key))
-        if then is not None and objects.loses_its_data(history.value(then)):
-            yield _(
-                "{volume} has the reclaim policy Delete. {claim} comes back, but probably without its data",
-                volume=volume,
-                claim=claim,
-            )
-        elif key not in there:
-            yield _("{volume} is gone, so {claim} will be Lost", volume=volume, claim=claim)
-
-
-def _services(history: KeyHistory, writes: Sequence[KeyWrite], cluster: RunningCluster) -> Iterator[str]:
-    ours = {each.key: history.value(each) for each in writes if each.key.startswith(SERVICES)}
-    others = cluster.values(cluster.keys_under(SERVICES)) if ours else {}
-    ports = {port: key for key, value in others.items() for port in objects.node_ports(value)}
-    addresses = {address: key for key, value in others.items() for address in objects.cluster_ips(value)}
-    for key, value in ours.items():
-        name = name_of(key)
-        for port in sorted(objects.node_ports(value) & ports.keys()):
-            other = name_of(ports[port])
-            yield _(
-                "{name} had node port {port}, which {other} has now; change either", name=name, port=port, other=other
-            )
-        for address in sorted(objects.cluster_ips(value) & addresses.keys()):
-            yield _(
-                "{name} had the address {address}, which {other} has now; delete and create either again",
-                name=name,
-                address=address,
-                other=name_of(addresses[address]),
-            )
-        if objects.is_load_balancer(value):
-            yield _("{name} gets a new load balancer, whose external address may differ", name=name)
 
 
 def key_name(key: bytes) -> str:

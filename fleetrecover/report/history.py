@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from rich.console import Console
 
 from fleetrecover.cluster.deletions import Deletion
 from fleetrecover.cluster.losses import Losses
+from fleetrecover.cluster.object_lookup import ObjectVersion
+from fleetrecover.cluster.objects import DERIVED, WORKLOADS
 from fleetrecover.diagnosis.suggestions import Rerun
+from fleetrecover.diagnosis.terminating import Terminating
 from fleetrecover.language import _, counted, formatted, joined
-from fleetrecover.planning.undelete import key_name
+from fleetrecover.planning.undelete import Conflict, key_name
 from fleetrecover.records.documents import SCHEMA, losses_document
 from fleetrecover.report.losses import group_summary, object_rows
 from fleetrecover.report.overview import print_labelled
@@ -24,10 +28,19 @@ if TYPE_CHECKING:
 
 _DELETIONS, _GROUPS, _NAMES = 10, 12, 3
 """How many deletions, kinds and names are shown without `-v`."""
+_FIRST = (*WORKLOADS, "persistentvolumeclaims", "secrets", "namespaces")
+"""The kinds that a plan names first."""
+_CHANGES = {
+    "created": _("created"),
+    "changed": _("changed"),
+    "status": _("status updated"),
+    "terminating": _("terminating"),
+    "deleted": _("deleted"),
+}
+_STATES = {"made-again": _("made again"), "overwritten": _("overwritten")}
 
 
-def print_history(out: Console, cluster: str, history: OpenHistory, found: Sequence[Deletion], *, whole: bool) -> None:
-    """Print the reach of the history, its deletions, and the command that brings the latest back."""
+def _print_reach(out: Console, cluster: str, history: OpenHistory) -> None:
     prose(out, _("Cluster {cluster}: history from {source}", cluster=cluster, source=history.source), style="bold")
     print_labelled(out, _("From"), [history.dated(history.keys.first)])
     print_labelled(out, _("To"), [history.dated(history.keys.last)])
@@ -37,42 +50,103 @@ def print_history(out: Console, cluster: str, history: OpenHistory, found: Seque
     for warning in filter(None, (history.failure, history.clock_warning)):
         print_labelled(out, _("Check"), [warning])
     out.print()
-    if not found:
-        if history.replayed:
-            prose(out, _("No deletions, apart from leases, events and objects that a controller replaces."))
-        else:
-            prose(
-                out,
-                _(
-                    "Deletions before revision {first} are unknown, because no snapshot pairs with the WAL. "
-                    "There is none after it.",
-                    first=history.keys.first,
-                ),
-            )
-        return
-    zone = datetime.now().astimezone().tzname()
-    prose(
-        out,
-        _("Deletions (times are approximate, {zone})", zone=zone) if history.clock else _("Deletions"),
-        style="bold",
-    )
+
+
+def print_history(
+    out: Console,
+    cluster: str,
+    history: OpenHistory,
+    found: Sequence[Deletion],
+    *,
+    whole: bool,
+    begun: Sequence[Terminating] = (),
+) -> None:
+    """Print the reach of the history, its deletions, and the command that brings the latest back."""
+    _print_reach(out, cluster, history)
+    if begun:
+        _print_terminating(out, history, begun, whole=whole)
+    if found:
+        _print_deletions(out, history, found, whole=whole)
+    elif not history.replayed:
+        unknown = _(
+            "Deletions before revision {first} are unknown, because no snapshot pairs with the WAL. "
+            "There is none after it.",
+            first=history.keys.first,
+        )
+        prose(out, unknown)
+    elif not begun:
+        prose(out, _("No deletions, apart from leases, events and objects that a controller replaces."))
+
+
+def _print_terminating(out: Console, history: OpenHistory, begun: Sequence[Terminating], *, whole: bool) -> None:
+    prose(out, _("Still terminating"), style="bold")
+    for each in begun:
+        text = _("{name} waits for {others}", name=key_name(each.key), others=_some(each.waits_for, whole=whole))
+        _print_row(out, history, each.before, text)
+        _print_steps(out, each.steps)
+    prose(out, _("Once such an object is gone, `fleetrecover history` prints the command that brings it back."))
+    out.print()
+
+
+def _print_deletions(out: Console, history: OpenHistory, found: Sequence[Deletion], *, whole: bool) -> None:
+    title = _("Deletions, each with the last moment before it")
+    if history.clock:
+        title = formatted("{} ({})", title, datetime.now().astimezone().tzname())
+    prose(out, title, style="bold")
     for each in found if whole else found[:_DELETIONS]:
-        when = _clock(history.clock.time_of(each.began))
-        prose(out, joined("  ", filter(None, (when, _("revision {revision}", revision=each.began), _told(each)))))
+        _print_row(out, history, each.before, _told(each))
         if whole:
             _print_objects(out, each.objects, whole=True)
     if len(found) > _DELETIONS and not whole:
         prose(out, _("{count:,} earlier deletions are hidden; -v shows them.", count=len(found) - _DELETIONS))
     if (command := _next(found)) is not None:
         out.print()
-        print_labelled(out, _("Next"), [formatted("`{}`", command)])
+        lines = [formatted("`{}`", command)]
+        if len(found) > 1:
+            lines.append(_("For another row, give its revision to --deletion."))
+        print_labelled(out, _("Next"), lines)
 
 
-def _clock(moment: float | None) -> str:
-    if moment is None:
-        return ""
-    local = datetime.fromtimestamp(moment)
-    return f"{local:%H:%M:%S}" if local.date() == datetime.now().date() else f"{local:%Y-%m-%d %H:%M:%S}"
+def print_versions(
+    out: Console, cluster: str, history: OpenHistory, versions: Mapping[bytes, Sequence[ObjectVersion]], *, whole: bool
+) -> None:
+    """Print the versions of objects. Updates of the status alone need `-v`."""
+    _print_reach(out, cluster, history)
+    for key, found in versions.items():
+        prose(out, _("Versions of {name}", name=key_name(key)), style="bold")
+        shown = [each for each in found if whole or each.change != "status"]
+        for each in shown:
+            parts: list[str] = [_CHANGES[each.change]]
+            if each.size:
+                parts.append(_("{size:,} bytes", size=each.size))
+            if each.uid:
+                parts.append(f"UID {each.uid[:8]}")
+            # A version from before the history's start can be had at that start.
+            _print_row(out, history, max(each.revision, history.keys.first), joined(", ", parts))
+        if len(shown) < len(found):
+            prose(out, _("{count:,} status updates are hidden; -v shows them.", count=len(found) - len(shown)))
+        out.print()
+    prose(out, _("To put a version back, give its revision to `undelete --object NAME --replace --at`."))
+
+
+def _print_row(out: Console, history: OpenHistory, revision: int, text: str) -> None:
+    """Print a line whose time and revision `--at` takes as they stand."""
+    parts = [_("revision {revision}", revision=revision), text]
+    if (second := history.clock.second_for(revision)) is not None:
+        local = datetime.fromtimestamp(second)
+        parts.insert(0, f"{local:%H:%M:%S}" if local.date() == datetime.now().date() else local.isoformat())
+    prose(out, joined("  ", parts))
+
+
+def _print_steps(out: Console, steps: Sequence[str]) -> None:
+    for number, step in enumerate(steps, 1):
+        prose(out, step, first=f"  {number}. ", then=" " * 5)
+
+
+def _some(names: Sequence[str], *, whole: bool) -> str:
+    if whole or len(names) <= _NAMES:
+        return joined(", ", names)
+    return joined(", ", [*names[:_NAMES], _("{more:,} not named", more=len(names) - _NAMES)])
 
 
 def _told(deletion: Deletion) -> str:
@@ -84,22 +158,30 @@ def _told(deletion: Deletion) -> str:
         told = deletion.undelete[1]
     else:
         told = group_summary(groups)
+    if deletion.made_again:
+        return told + _(" (some were made again)")
     return told + _(" (exists again)") if deletion.exists else told
 
 
 def _next(found: Sequence[Deletion]) -> Rerun | None:
-    return next((Rerun(("undelete", *each.undelete)) for each in found if each.undelete and not each.exists), None)
+    """Return the command for the latest deletion whose objects are missing, or else were made again."""
+    reachable = [each for each in found if each.undelete]
+    open_rows = [each for each in reachable if not each.exists] or [each for each in reachable if each.made_again]
+    if not open_rows or open_rows[0].blocked:  # an older row is not what the operator came for
+        return None
+    return Rerun(("undelete", *open_rows[0].undelete))
 
 
 def _print_objects(out: Console, objects: Losses, *, whole: bool) -> None:
-    document = losses_document(objects)
-    groups = document["groups"]
+    everything = losses_document(objects)["groups"]
+    everything.sort(key=lambda each: (each["kind"] not in _FIRST, each["kind"] in DERIVED))
+    groups = everything
     if not whole:
         groups = [{**each, "names": each["names"][:_NAMES]} for each in groups[:_GROUPS]]
     for __, kind, place, names in object_rows({"groups": groups}):
         where = _(" in {place}", place=place) if place else ""
         prose(out, formatted("{}{}: {}", kind, where, names), first="  ", then=" " * 6)
-    if hidden := sum(each["count"] for each in document["groups"][len(groups) :]):
+    if hidden := sum(each["count"] for each in everything[len(groups) :]):
         prose(out, _("{objects} of other kinds; -v lists all", objects=counted(hidden, "object")), first="  ")
 
 
@@ -111,12 +193,27 @@ def _groups(objects: Losses) -> list[dict[str, Any]]:
     return [{key: each[key] for key in each if key != "effect"} for each in losses_document(objects)["groups"]]
 
 
-def history_document(cluster: str, history: OpenHistory, found: Sequence[Deletion]) -> dict[str, Any]:
+def _moment(history: OpenHistory, revision: int) -> dict[str, Any]:
+    return {"revision": revision, "approximate_time": _iso(history.clock.second_for(revision))}
+
+
+def versions_document(
+    cluster: str, history: OpenHistory, versions: Mapping[bytes, Sequence[ObjectVersion]]
+) -> dict[str, Any]:
+    """Return the document of `history --object --json`."""
+    rows = []
+    for key, found in versions.items():
+        for each in found:
+            facts = {"name": key_name(key), "change": each.change, "uid": each.uid or None, "size": each.size}
+            rows.append(_moment(history, max(each.revision, history.keys.first)) | facts)
+    return history_document(cluster, history, ()) | {"versions": rows}
+
+
+def history_document(
+    cluster: str, history: OpenHistory, found: Sequence[Deletion], begun: Sequence[Terminating] = ()
+) -> dict[str, Any]:
     """Return the document of `history --json`."""
-
-    def moment(revision: int) -> dict[str, Any]:
-        return {"revision": revision, "approximate_time": _iso(history.clock.time_of(revision))}
-
+    moment = partial(_moment, history)
     command = _next(found)
     return {
         "schema": SCHEMA,
@@ -128,16 +225,27 @@ def history_document(cluster: str, history: OpenHistory, found: Sequence[Deletio
         "unpaired": [{"snapshot": name, "reason": reason} for name, reason in history.unpaired.items()],
         "deletions": [
             {
-                **moment(each.began),
+                **moment(each.before),
                 "last_revision": each.ended,
                 "namespace": each.namespace or None,
                 "whole_namespace": each.whole,
                 "exists_again": each.exists,
+                "made_again": each.made_again,
                 "objects": _groups(each.objects),
                 "command": str(Rerun(("undelete", *each.undelete))) if each.undelete else None,
             }
             for each in found
         ],
+        "terminating": [
+            {
+                **moment(each.before),
+                "name": key_name(each.key),
+                "waits_for": list(each.waits_for),
+                "steps": list(each.steps),
+            }
+            for each in begun
+        ],
+        "cautions": list(filter(None, (history.failure, history.clock_warning))),
         "next": str(command) if command else None,
     }
 
@@ -146,37 +254,83 @@ def print_undelete_plan(out: Console, cluster: str, report: UndeleteReport, *, w
     """Print the objects that come back, those that do not, and what to look at."""
     plan = report.plan
     keys = counted(len(plan.writes), "key")
-    prose(out, _("Cluster {cluster}: create {keys} again", cluster=cluster, keys=keys), style="bold")
+    prose(out, _("Cluster {cluster}: bring back {keys}", cluster=cluster, keys=keys), style="bold")
     _print_objects(out, plan.objects, whole=whole)
     print_labelled(out, _("As of"), [report.moment])
     print_labelled(out, _("Source"), [report.source])
-    if plan.existing:
-        print_labelled(out, _("Unchanged"), [_("{keys} that the cluster has", keys=counted(plan.existing, "key"))])
+    if unchanged := _unchanged(report):
+        print_labelled(out, _("Unchanged"), [_("{keys} that the cluster has", keys=counted(unchanged, "key"))])
+    for conflict in plan.replaces.values():
+        print_labelled(out, _("Replaces"), [_named(conflict)])
     _print_remarks(out, report, whole=whole)
+    if report.pauses:
+        pause = _(
+            "kube-controller-manager on {hosts}, until the keys are written and one is elected again. "
+            "The API servers, etcd, pods and operators keep running.",
+            hosts=", ".join(report.pauses),
+        )
+        print_labelled(out, _("Pauses"), [pause])
+    if report.unpaused:
+        race = _(
+            "the controllers cannot be paused: {reason}. The garbage collector may delete owned objects again, "
+            "and a workload may get a new, empty claim. The final check names both.",
+            reason=report.unpaused,
+        )
+        print_labelled(out, _("Can race"), [race])
     print_labelled(out, _("Downtime"), [_("none (the cluster stays available)")])
-    print_labelled(out, _("Rollback"), [_("delete the objects again (`undo` does not cover this run)")])
+    rollback = _("delete the objects again (`undo` does not cover this run)")
+    if plan.replaces:
+        rollback = _("the result gives each replaced version's revision, for --at (`undo` does not cover this run)")
+    print_labelled(out, _("Rollback"), [rollback])
+
+
+def _unchanged(report: UndeleteReport) -> int:
+    return report.plan.existing - len(report.plan.conflicts) - len(report.plan.replaces)
+
+
+def _named(conflict: Conflict) -> str:
+    return formatted("{} ({})", key_name(conflict.earlier.key), _STATES[conflict.state])
 
 
 def _print_remarks(out: Console, report: UndeleteReport, *, whole: bool) -> None:
-    for obstacle, keys in report.plan.left_out.items():
-        shown = [key_name(key) for key in (keys if whole else keys[:_NAMES])]
-        more = [_("{more:,} not named", more=len(keys) - len(shown))] if len(keys) > len(shown) else []
-        print_labelled(out, _("Left out"), [formatted("{}: {}", joined(", ", [*shown, *more]), obstacle.reason)])
-    for caution in report.plan.cautions:
+    plan = report.plan
+    for obstacle, keys in plan.left_out.items():
+        names = _some([key_name(key) for key in keys], whole=whole)
+        print_labelled(out, _("Left out"), [formatted("{}: {}", names, obstacle.reason)])
+    if replaceable := [_named(each) for each in plan.conflicts if not each.protected]:
+        advice = _("The same command with --replace puts the earlier versions back.")
+        print_labelled(out, _("Not back"), [joined(", ", replaceable), advice])
+    for conflict in plan.conflicts:
+        if conflict.protected:
+            print_labelled(out, _("Not back"), [formatted("{}: {}", _named(conflict), conflict.protected)])
+            _print_steps(out, conflict.steps)
+    for caution in plan.cautions:
         print_labelled(out, _("Check"), [caution])
 
 
 def print_undeleted(out: Console, report: UndeleteReport, *, whole: bool) -> None:
     """Print the result, and again what is left to look at."""
-    plan = report.plan
     if report.run:
-        keys = counted(len(plan.writes) - report.overtaken, "key")
-        prose(out, _("Created {keys} as of {moment}.", keys=keys, moment=report.moment), style="bold")
-        if report.overtaken:
-            prose(out, _("Another client was first with {keys}.", keys=counted(report.overtaken, "key")))
+        keys = counted(report.created + len(report.replaced), "key")
+        prose(out, _("Brought back {keys} as of {moment}.", keys=keys, moment=report.moment), style="bold")
+    elif report.plan.is_partial:
+        prose(out, _("Nothing was brought back as of {moment}.", moment=report.moment))
     else:
-        keys = counted(plan.existing, "key")
+        keys = counted(_unchanged(report), "key")
         prose(out, _("Nothing to create: the cluster has {keys} of {moment}.", keys=keys, moment=report.moment))
+    if report.overtaken:
+        prose(out, _("Another client was first with {keys}.", keys=counted(report.overtaken, "key")))
+    if report.pause_seconds is not None:
+        prose(
+            out,
+            _(
+                "The controllers run again after {seconds:.0f} s, and have kept the objects.",
+                seconds=report.pause_seconds,
+            ),
+        )
+    for key, revision in report.replaced.items():
+        where = _("the replaced {name} is at revision {revision}", name=key_name(key), revision=revision)
+        print_labelled(out, _("Rollback"), [where])
     _print_remarks(out, report, whole=whole)
 
 
@@ -191,11 +345,22 @@ def undelete_document(cluster: str, report: UndeleteReport) -> dict[str, Any]:
         "revision": plan.revision,
         "source": report.source,
         "objects": _groups(plan.objects),
-        "created": len(plan.writes) - report.overtaken if report.run else 0,
+        "created": report.created,
         "existing": plan.existing + report.overtaken,
         "left_out": [
             {"code": obstacle.code, "reason": obstacle.reason, "names": [key_name(key) for key in keys]}
             for obstacle, keys in plan.left_out.items()
         ],
         "cautions": list(plan.cautions),
+        "not_back": [
+            {
+                "name": key_name(each.earlier.key),
+                "state": each.state,
+                "replaceable": not each.protected,
+                "steps": list(each.steps),
+            }
+            for each in plan.conflicts
+        ],
+        "replaced": [{"name": key_name(key), "revision": report.replaced.get(key)} for key in plan.replaces],
+        "pause": {"hosts": list(report.pauses), "seconds": report.pause_seconds, "impossible": report.unpaused or None},
     }

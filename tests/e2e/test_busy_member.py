@@ -26,8 +26,8 @@ class Overtaken:
     def batch(self, host, commands):
         names = {each.name for each in commands}
         self.sent |= names
-        for number in range(3 * ("ranges" in names)):
-            self.lab.client().put(f"/busy/{self.lab.client().revision()}", "x" * 3000 * number)
+        for __ in range(3 * ("ranges" in names)):
+            self.lab.client().fill(f"/busy/{self.lab.client().revision()}/", 40, 1000)
             self.lab.client().compact()
         return self.transport.batch(host, commands)
 
@@ -43,10 +43,14 @@ def test_the_survey_and_the_comparison_with_a_backup(fleet):
     inventory = load_fleet(lab.inventory)
     with closing(open_transport(inventory, inventory.hosts)) as plain:
         transport = Overtaken(plain, lab)
-        survey = take_survey(inventory, transport)
-        [node] = survey.nodes
-        assert "root-pages" in transport.sent and node.db_problem is None
-        assert (node.db.revision, len(node.db.members)) == (node.status.revision, 1)
+        for __ in range(8):  # a freed root page is often reused as a root page, which reads correctly
+            survey = take_survey(inventory, transport)
+            [node] = survey.nodes
+            assert node.db_problem is None and len(node.db.members) == 1
+            assert node.status.revision <= node.db.revision <= lab.client().revision()
+            if "root-pages" in transport.sent:
+                break
+        assert "root-pages" in transport.sent
         for run in ("same", "other"):
             keeping = replace(node, keeps=(RunDir(run, f"/root/{run}", None, original=True),))
             [data] = look_at_kept(replace(survey, nodes=(keeping,)), transport, run).nodes[0].keep(run).kept

@@ -1,19 +1,15 @@
 """`history`, `undelete` and `snapshot restore --at` on real hosts."""
 
 import shlex
-from base64 import b64decode
 from contextlib import closing
-from datetime import UTC, datetime
 
 import pytest
 
-from fleetrecover.lab import control_plane, workload
-from fleetrecover.lab.api_client import ApiFailed, path_of
 from fleetrecover.lab.breaks import BREAKAGES
 from fleetrecover.lab.client import EtcdFailed, encode
-from fleetrecover.lab.system import wait_until
 from tests import schemas
 from tests.e2e.snapshots import content, destroy, restored, saved
+from tests.e2e.test_distributions import as_installed, release, with_binaries
 from tests.etcd.workload import EVERYTHING, Workload, state_in, text
 
 pytestmark = pytest.mark.lab
@@ -32,9 +28,9 @@ def document(tool, command, *words, code=0):
     return ran.document
 
 
-def typed(tool, lab, command):
+def typed(tool, lab, command, code=0):
     """Type a command that was printed."""
-    return document(tool, *shlex.split(command)[1:], "--yes", lab.name)
+    return document(tool, *shlex.split(command)[1:], "--yes", lab.name, code=code)
 
 
 def with_a_past(lab, tool):
@@ -42,63 +38,6 @@ def with_a_past(lab, tool):
     lab.client().fill("/past/", 50)
     saved(tool, "past")
     restored(tool, lab, "past", "--replace-living")
-
-
-def exists(api, path):
-    try:
-        return bool(api.request("GET", path))
-    except ApiFailed as error:
-        assert error.status == 404, error
-        return False
-
-
-def test_a_deleted_namespace_comes_back_under_a_running_kubernetes(fleet):
-    lab, tool = fleet(3, "3.5.16", kubernetes_version="1.34.3")
-    api = control_plane.client(lab.state)
-    started = "docker inspect -f '{{.Name}} {{.State.StartedAt}}' $(docker ps -q) | sort"
-    workload.deploy(lab, "web")
-    service = {"spec": {"type": "NodePort", "ports": [{"port": 80, "nodePort": 30080}]}}
-    api.request("POST", "/api/v1/namespaces/shop/services", {"metadata": {"name": "web"}, **service})
-    saved(tool, "nightly")
-    api.create("secrets", "late")
-    api.request("DELETE", f"{path_of('configmaps')}/web")
-    api.request("DELETE", "/api/v1/namespaces/shop")
-    wait_until(lambda: not exists(api, "/api/v1/namespaces/shop"), "the namespace to go", workload.PATIENCE)
-    api.create("namespaces", "other")
-    api.request("POST", "/api/v1/namespaces/other/services", {"metadata": {"name": "taker"}, **service})
-    lab.client().compact()
-    before = [lab.shell(host.name, started) for host in lab.hosts]
-    other = api.request("GET", "/api/v1/namespaces/other/services/taker")
-
-    history = document(tool, "history")
-    whole, single = history["deletions"][:2]
-    assert whole["whole_namespace"] and history["next"] == "fleetrecover undelete --namespace shop"
-    assert {each["kind"]: each["count"] for each in whole["objects"]}.items() >= {
-        "secrets": 2,
-        "deployments": 1,
-    }.items()
-    assert single["command"] == "fleetrecover undelete --object configmaps/shop/web"
-    assert datetime.fromisoformat(whole["approximate_time"]) <= datetime.now(UTC)
-    assert "namespace shop: 2 secrets" in tool.run("history").out
-    assert document(tool, "undelete", "--object", "secret/shop/late", "--yes", lab.name, code=10)["left_out"]
-
-    done = typed(tool, lab, history["next"])
-    assert any("30080" in each and "services/other/taker" in each for each in done["cautions"])
-    secret = api.request("GET", f"{path_of('secrets')}/late")
-    assert b64decode(secret["data"]["password"]) == b"password-of-late"
-    assert not exists(api, f"{path_of('configmaps')}/web")
-    api.request("PATCH", f"{path_of('deployments')}/web", {"spec": {"replicas": 3}})
-    wait_until(lambda: len(workload.stored(lab, "pods")) == 3, "a third pod", workload.PATIENCE)
-    assert api.request("GET", "/api/v1/namespaces/shop")["status"]["phase"] == "Active"
-    assert api.request("GET", "/api/v1/namespaces/other/services/taker") == other
-    assert [lab.shell(host.name, started) for host in lab.hosts] == before
-
-    assert typed(tool, lab, single["command"])["created"] == 1 and exists(api, f"{path_of('configmaps')}/web")
-    held = {"metadata": {"name": "held", "finalizers": ["lab.test/hold"]}}
-    api.request("POST", path_of("configmaps"), held)
-    api.request("DELETE", "/api/v1/namespaces/shop")
-    refused = tool.run("undelete", "--namespace", "shop", "--yes", lab.name)
-    assert refused.code == 20 and "still terminating" in refused.err
 
 
 @SLOW
@@ -134,16 +73,33 @@ def test_deleted_keys_come_back_and_nothing_is_overwritten(fleet, tmp_path, runt
     assert document(tool, "undelete", *words, "--dry-run")["outcome"] == "dry-run" and content(lab, "etcd1") == now
     assert tool.run("undelete", "--prefix", "/app/", "--at", "1m ago", "--yes", lab.name).code == 20
     ran = tool.run("undelete", *words, "--yes", lab.name, "-v", "--log", str(tmp_path / "log"))
-    assert ran.code == 0, ran.err
+    assert ran.code == 10 and "/app/00000007 (overwritten)" in ran.out, ran.err
     del expected[encode("/app/leased")]
     assert content(lab, "etcd3") == expected | now
 
-    assert typed(tool, lab, history["next"])["outcome"] == "nothing"
+    assert typed(tool, lab, history["next"], 10)["outcome"] == "nothing"
     post(lab, "/kv/deleterange", {"key": encode("/app/secret")})  # what an interrupted run leaves
-    assert typed(tool, lab, history["next"])["created"] == 1
+    assert typed(tool, lab, history["next"], 10)["created"] == 1
     records = "".join(each.read_text() for each in (*tool.state.rglob("*.jsonl"), tmp_path / "log"))
     assert "/app/secret" in records and "hunter2" not in records + ran.out + ran.err
     assert "/app/secret" in tool.run("report", "--last").out
+
+    [replaced] = typed(tool, lab, history["next"] + " --replace")["replaced"]
+    assert content(lab, "etcd3") == now | expected
+    typed(tool, lab, f"fleetrecover undelete --prefix {replaced['name']} --at {replaced['revision']} --replace")
+    assert lab.client().get("/app/00000007") == "newer"
+
+
+@SLOW
+def test_on_k3s_history_needs_no_etcdctl_and_undelete_brings_it(fleet):
+    lab, tool, written = as_installed(fleet, 1, "3.5.16")
+    lab.client().delete("/before/")
+    lab.client().compact()
+    command = document(tool, "history")["next"]
+    refused = tool.run(*shlex.split(command)[1:], "--yes", lab.name)
+    assert refused.code == 20 and "binaries" in refused.err
+    typed(with_binaries(tool, release("3.5.16")), lab, command)
+    assert lab.client().read("/before/") == written
 
 
 @SLOW

@@ -3,6 +3,7 @@
 import io
 import sqlite3
 
+from fleetrecover.commands.history import StoredKey
 from fleetrecover.etcd import snapshot
 from fleetrecover.etcd.clock import LEASES, RevisionClock, renew_time
 from fleetrecover.etcd.history import KeyHistory
@@ -10,10 +11,22 @@ from fleetrecover.etcd.protobuf import bytes_field, number_field
 from fleetrecover.etcd.rewind import write_database
 
 
-def stored(uid="", *, terminating=False, controller="", spec=b""):
+def stored(uid="", *, terminating=False, controller="", spec=b"", status=b"", labels=(), finalizer=""):
     meta = bytes_field(5, uid.encode()) + (bytes_field(9, number_field(1, 1)) if terminating else b"")
-    meta += bytes_field(13, bytes_field(4, controller.encode()) + number_field(6, 1)) if controller else b""
-    return b"k8s\0" + bytes_field(2, bytes_field(1, meta) + bytes_field(2, spec))
+    for name, value in dict(labels).items():
+        meta += bytes_field(11, bytes_field(1, name.encode()) + bytes_field(2, value.encode()))
+    if controller:
+        name = bytes_field(3, controller.rpartition("/")[2].encode())
+        meta += bytes_field(13, name + bytes_field(4, controller.encode()) + number_field(6, 1))
+    if finalizer:
+        meta += bytes_field(14, finalizer.encode())
+    return b"k8s\0" + bytes_field(2, bytes_field(1, meta) + bytes_field(2, spec) + bytes_field(3, status))
+
+
+COMPLETE = bytes_field(1, bytes_field(1, b"Complete"))
+"""The status of a finished Job."""
+TTL = number_field(8, 0)
+WIDGETS = "apiextensions.k8s.io/customresourcedefinitions/widgets.lab.test"
 
 
 def key_of(name):
@@ -27,8 +40,8 @@ class Story:
         write_database(empty := io.BytesIO(), {b"key": (), b"meta": ()})
         self.history = KeyHistory(sqlite3.connect(":memory:"), io.BytesIO(), snapshot.reader(empty), "")
 
-    def put(self, name, value=None, lease=0, **meta):
-        self.history.put(key_of(name), stored(name, **meta) if value is None else value, lease)
+    def put(self, name, value=None, lease=0, uid=None, **meta):
+        self.history.put(key_of(name), stored(uid or name, **meta) if value is None else value, lease)
         self.history.commit()
         return self.history.last
 
@@ -57,6 +70,11 @@ class Story:
 
     def values(self, keys):
         return {key: self.history.value(found) for key in keys if (found := self.history.get(key))}
+
+    def stored(self, keys):
+        for key in keys:
+            if found := self.history.get(key):
+                yield key, StoredKey(self.history.value(found), found.version, found.revision)
 
     def keys_under(self, prefix):
         return [each.key for each in self.history.under(prefix)]

@@ -8,15 +8,14 @@ from fleetrecover.cluster.objects import ObjectName
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.protobuf import bytes_field, number_field
 from fleetrecover.planning.undelete import Wanted, key_name, last_deletion, plan_undelete
-from tests.fakes.history import Story
+from tests.fakes.history import COMPLETE, WIDGETS, Story
 
 SHOP = Wanted("shop")
-WIDGETS = "apiextensions.k8s.io/customresourcedefinitions/widgets.lab.test"
 
 
-def planned(story, wanted=SHOP, at=None, missing_key=lambda value: ""):
+def planned(story, wanted=SHOP, at=None, missing_key=lambda value: "", **options):
     revision = at or last_deletion(story.history, wanted) - 1
-    return plan_undelete(story.history, wanted, revision, story, missing_key)
+    return plan_undelete(story.history, wanted, revision, story, missing_key, **options)
 
 
 def names(plan):
@@ -105,3 +104,91 @@ def test_lost_volumes_and_taken_ports_and_addresses_are_reported(story):
     volume, port, address = planned(story).cautions
     assert "persistentvolumes/deleted has the reclaim policy Delete" in volume
     assert "30080" in port and "10.43.0.9" in address and "services/shop-2/taker" in port
+
+
+def conflicts(plan):
+    return {key_name(each.earlier.key): (each.state, bool(each.protected)) for each in plan.conflicts}
+
+
+@pytest.mark.parametrize(
+    ("paused", "order"), [(True, "kept data owned doomed db sts w"), (False, "kept data doomed db sts owned w")]
+)
+def test_data_comes_before_workloads_and_without_a_pause_after_its_owner(story, paused, order):
+    objects = {
+        "lab.test/widgets/shop/w": {},
+        "statefulsets/shop/sts": {},
+        "persistentvolumes/doomed": {"spec": bytes_field(5, b"Delete")},
+        "secrets/shop/db": {},
+        "persistentvolumeclaims/shop/owned": {"controller": "statefulsets/shop/sts"},
+        "persistentvolumeclaims/shop/data": {},
+        "persistentvolumes/kept": {},
+    }
+    for name, fields in objects.items():
+        at = story.put(name, **fields)
+    story.delete(*objects)
+    plan = planned(story, Wanted(prefix=b"/registry/"), at, paused=paused)
+    assert [name.rpartition("/")[2] for name in names(plan)] == order.split() and plan.races
+
+
+def test_only_what_a_person_would_miss_is_a_conflict(story):
+    for name in ("secrets/shop/new", "secrets/shop/edited", "deployments/shop/d", "serviceaccounts/shop/default"):
+        at = story.put(name)
+    story.put("secrets/shop/new", uid="new")
+    story.put("secrets/shop/edited", spec=b"other")
+    story.put("deployments/shop/d", status=b"ready")
+    story.put("serviceaccounts/shop/default", uid="by-kubernetes")
+    plan = planned(story, at=at)
+    assert conflicts(plan) == {"secrets/shop/new": ("made-again", False), "secrets/shop/edited": ("overwritten", False)}
+    assert plan.is_partial and not plan.writes
+    plan = planned(story, at=at, replace=True)
+    assert names(plan) == ["secrets/shop/new", "secrets/shop/edited"] and not plan.is_partial and not plan.races
+
+
+def test_replace_spares_a_bound_claim_and_its_owners(story):
+    widget, sts, claim = "lab.test/widgets/shop/w", "statefulsets/shop/s", "persistentvolumeclaims/shop/data"
+    for name in (widget, sts, "persistentvolumes/old"):
+        story.put(name)
+    at = story.put(claim, spec=bytes_field(3, b"old"))
+    story.put(widget, uid="new/w")
+    story.put(sts, uid="new/s", controller="new/w")
+    story.put(claim, uid="new", controller="new/s", spec=bytes_field(3, b"new"))
+    plan = planned(story, at=at, replace=True)
+    assert not plan.writes and list(conflicts(plan).values()) == [("made-again", True)] * 3
+    [steps] = [each.steps for each in plan.conflicts if each.steps]
+    assert "kubectl patch pv old new" in steps[0]
+
+
+def test_a_job_that_has_finished_since_does_not_run_again(story):
+    story.put("jobs/shop/j")
+    at = story.put("pods/shop/j-1", controller="jobs/shop/j")
+    story.put("jobs/shop/j", status=COMPLETE)
+    story.delete("jobs/shop/j", "pods/shop/j-1")
+    plan = planned(story, at=at)
+    assert left_out(plan) == {"routine": ["jobs/shop/j", "pods/shop/j-1"]} and not plan.is_partial
+
+
+def test_the_dependents_of_an_owner_that_was_made_again_need_replace(story):
+    story.put("deployments/shop/d")
+    at = story.put("replicasets/shop/r", controller="deployments/shop/d")
+    story.delete("deployments/shop/d", "replicasets/shop/r")
+    story.put("deployments/shop/d", uid="new")
+    assert left_out(planned(story, at=at)) == {"owner": ["replicasets/shop/r"]}
+    assert names(planned(story, at=at, replace=True)) == ["deployments/shop/d", "replicasets/shop/r"]
+
+
+def test_each_of_several_namespaces_has_its_own_moment(story):
+    first = story.delete_namespace("shop") - 1
+    story.put("secrets/shop-2/late")
+    second = story.delete_namespace("shop-2", "secrets/shop-2/late") - 1
+    plan = planned(story, at=first, more=[(Wanted("shop-2"), second)])
+    assert names(plan) == ["namespaces/shop", "namespaces/shop-2", "secrets/shop-2/late"]
+
+
+@pytest.mark.parametrize("policy", [b"Delete", b"Retain"])
+def test_retain_comes_before_the_end_of_a_deletion(story, policy):
+    story.put("persistentvolumes/v", spec=bytes_field(5, policy))
+    at = story.put("persistentvolumeclaims/shop/data", spec=bytes_field(3, b"v"))
+    story.put("namespaces/shop", terminating=True)
+    with pytest.raises(Refused) as refused:
+        planned(story, at=at)
+    assert refused.value.hint.startswith("First keep the data") == (policy == b"Delete")

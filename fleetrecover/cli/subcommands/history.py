@@ -13,13 +13,23 @@ from fleetrecover.errors import Degraded, UsageError
 from fleetrecover.language import _
 
 if TYPE_CHECKING:
+    from fleetrecover.cluster.objects import ObjectName
+    from fleetrecover.flows.history import OpenHistory
     from fleetrecover.flows.undelete import UndeleteReport
     from fleetrecover.planning.undelete import Wanted
 
 app = typer.Typer()
 
-_Namespace = Annotated[str | None, typer.Option("--namespace", "-n", metavar="NS", help=_("A Kubernetes namespace."))]
+_Namespace = Annotated[
+    list[str] | None,
+    typer.Option("--namespace", "-n", metavar="NS", help=_("A Kubernetes namespace, or that of --object. Repeatable.")),
+]
+_Object = Annotated[
+    list[str] | None,
+    typer.Option("--object", metavar="KIND/NS/NAME", help=_("An object, also as KIND/NAME. Repeatable.")),
+]
 _Prefix = Annotated[str | None, typer.Option("--prefix", metavar="P", help=_("The keys that start with P."))]
+_SNAPSHOTS = _("`fleetrecover snapshot list` shows the snapshots; --from takes the objects from one of them")
 
 
 def _progress(_what: str, done: int, whole: int) -> None:
@@ -33,37 +43,69 @@ def history(
     since: Annotated[
         str | None, typer.Option("--since", metavar="REVISION|TIME", help=_("Leave out earlier deletions."))
     ] = None,
+    named: _Object = None,
 ) -> None:
-    """Show the moments that can be reached, and the latest deletions (read only)."""
-    from fleetrecover.cluster.deletions import deletions
+    """Show the moments that can be reached, and the latest deletions (read only).
+
+    With --object, list that object's versions instead, without their values.
+    """
     from fleetrecover.flows.history import history_reader
-    from fleetrecover.report.history import history_document, print_history
     from fleetrecover.survey.collect import take_survey
 
     start = moment_of(since, "--since")
+    if named and prefix is not None:
+        raise UsageError(_("give one of --namespace, --object and --prefix"))
+    names = _object_names(_listed(named), _listed(namespace))
     with open_fleet() as (fleet, transport):
         events, survey = settings.events(fleet), take_survey(fleet, transport, logs=False)
         with history_reader(survey, transport, events, _progress) as reader:
             opened = reader.widest()
             first = opened.since(start) if start is not None else 0
-            found = deletions(opened.keys, opened.clock, namespace or "", os.fsencode(prefix or ""))
-            found = [each for each in found if each.ended >= first]
-            if opened.failure and not found and first < opened.keys.first:
-                hint = _("`fleetrecover snapshot list` shows the snapshots; --from takes the objects from one of them")
-                raise opened.refusal(_("the earlier history cannot be read, and may have deletions"), hint)
+            if names:
+                _show_versions(fleet.cluster, opened, names, first)
+            else:
+                _show_deletions(fleet.cluster, opened, _listed(namespace), os.fsencode(prefix or ""), first)
+
+
+def _show_deletions(cluster: str, opened: OpenHistory, namespaces: list[str], prefix: bytes, first: int) -> None:
+    from fleetrecover.cluster.deletions import deletions
+    from fleetrecover.cluster.objects import namespace_of
+    from fleetrecover.diagnosis.terminating import terminating
+    from fleetrecover.report.history import history_document, print_history
+
+    found = [each for each in deletions(opened.keys, opened.clock, prefix=prefix) if each.ended >= first]
+    begun = [each for each in terminating(opened.keys) if each.key.startswith(prefix)]
+    if any(namespaces):
+        found = [each for each in found if any(map(each.touches, namespaces))]
+        begun = [each for each in begun if namespace_of(each.key) in ("", *namespaces)]
+    if opened.failure and not (found or begun) and first < opened.keys.first:
+        raise opened.refusal(_("the earlier history cannot be read, and may have deletions"), _SNAPSHOTS)
     if settings.json:
-        print_json(history_document(fleet.cluster, opened, found))
+        print_json(history_document(cluster, opened, found, begun))
     else:
-        print_history(settings.out, fleet.cluster, opened, found, whole=settings.verbose)
+        print_history(settings.out, cluster, opened, found, whole=settings.verbose, begun=begun)
+
+
+def _show_versions(cluster: str, opened: OpenHistory, names: list[ObjectName], first: int) -> None:
+    from fleetrecover.cluster.object_lookup import find_object, versions_of
+    from fleetrecover.report.history import print_versions, versions_document
+
+    versions = {}
+    for name in names:
+        key = find_object(opened.keys, name)
+        if key is None:
+            raise opened.refusal(_("{name} is not in the history", name=name), _SNAPSHOTS)
+        versions[key] = [each for each in versions_of(opened.keys, key) if each.revision >= first]
+    if settings.json:
+        print_json(versions_document(cluster, opened, versions))
+    else:
+        print_versions(settings.out, cluster, opened, versions, whole=settings.verbose)
 
 
 @app.command()
 def undelete(
     namespace: _Namespace = None,
-    named: Annotated[
-        str | None,
-        typer.Option("--object", metavar="KIND/NS/NAME", help=_("One object. KIND/NAME if it has no namespace.")),
-    ] = None,
+    named: _Object = None,
     prefix: _Prefix = None,
     at: At = None,
     snapshot: Annotated[
@@ -71,16 +113,26 @@ def undelete(
     ] = None,
     yes: Yes = None,
     dry_run: Annotated[bool, typer.Option("--dry-run", help=_("List the objects, but change nothing."))] = False,
+    deletion: Annotated[
+        int | None,
+        typer.Option("--deletion", metavar="REVISION", min=1, help=_("The row of `history` with this revision.")),
+    ] = None,
+    replace: Annotated[
+        bool, typer.Option("--replace", help=_("Also replace objects that were made again or overwritten."))
+    ] = False,
 ) -> None:
     """Bring a deleted namespace, object or prefix back into the running cluster.
 
-    It only creates keys that are absent. The default moment is just before the last deletion began. Run it again to resume.
+    The default moment is just before the last deletion began. The controller managers pause if needed. Run it again to resume.
     """
     from fleetrecover.flows import undelete as flow
     from fleetrecover.report.history import print_undelete_plan, print_undeleted, undelete_document
 
-    wanted = _wanted(namespace, named, prefix, dated=at is not None or snapshot is not None)
-    options = flow.UndeleteOptions(wanted, moment_of(at, "--at"), snapshot or "", dry_run)
+    dated = at is not None or snapshot is not None
+    wanted, *more = _wanted(_listed(namespace), _listed(named), prefix, deletion, dated=dated)
+    options = flow.UndeleteOptions(
+        wanted, moment_of(at, "--at"), snapshot or "", dry_run, tuple(more), deletion or 0, replace
+    )
     with open_fleet() as (fleet, transport):
 
         def confirm(planned: UndeleteReport) -> None:
@@ -101,21 +153,56 @@ def undelete(
         raise typer.Exit(Degraded.code)
 
 
-def _wanted(namespace: str | None, named: str | None, prefix: str | None, *, dated: bool) -> Wanted:
+def _listed(given: list[str] | str | None) -> list[str]:
+    """Return the distinct values of an option. A program that calls the command's function may pass one string."""
+    return [given] if isinstance(given, str) else list(dict.fromkeys(given or ()))
+
+
+def _object_names(named: list[str], namespaces: list[str]) -> list[ObjectName]:
+    """Parse each --object. As in kubectl, --namespace then says where it is. Raises UsageError."""
+    from fleetrecover.cluster.objects import ObjectName
+
+    names = []
+    for text in named:
+        parts = text.split("/")
+        if len(parts) not in (2, 3) or not all(parts):
+            raise UsageError(_("--object {text}: write it as KIND/NS/NAME or KIND/NAME", text=text))
+        kind, *own, name = parts
+        places = {*own, *namespaces}
+        if len(places) > 1:
+            raise UsageError(
+                _("--object {text}: it cannot be in several namespaces", text=text),
+                hint=_("leave --namespace out, and write each object as KIND/NS/NAME"),
+            )
+        names.append(ObjectName(kind, "".join(places), name))
+    return names
+
+
+def _wanted(
+    namespaces: list[str], named: list[str], prefix: str | None, deletion: int | None, *, dated: bool
+) -> list[Wanted]:
     """Validate the options that say what to bring back. Raises UsageError."""
     from fleetrecover.cluster.objects import ObjectName
     from fleetrecover.planning.undelete import Wanted
 
     hint = _("`fleetrecover history` prints the command for the latest deletion")
-    if sum(each is not None for each in (namespace, named, prefix)) != 1 or namespace == "":
+    if deletion and dated:
+        raise UsageError(_("--deletion has its own moment, so it takes neither --at nor --from"), hint=hint)
+    selectors = bool(namespaces or named) + (prefix is not None)
+    if deletion and not selectors:
+        return [Wanted()]
+    if selectors != 1 or "" in namespaces:
         raise UsageError(_("give one of --namespace, --object and --prefix"), hint=hint)
     if prefix is not None:
-        if not dated:
+        if not (dated or deletion):
             raise UsageError(_("--prefix needs --at or --from"), hint=hint)
-        return Wanted(prefix=os.fsencode(prefix))
-    if named is None:
-        return Wanted(namespace or "")
-    parts = named.split("/")
-    if len(parts) not in (2, 3) or not all(parts):
-        raise UsageError(_("--object {text}: write it as KIND/NS/NAME or KIND/NAME", text=named), hint=hint)
-    return Wanted(object=ObjectName(parts[0], "".join(parts[1:-1]), parts[-1]))
+        return [Wanted(prefix=os.fsencode(prefix))]
+    if not named:
+        return [Wanted(namespace) for namespace in namespaces]
+    wanted = []
+    for name in _object_names(named, namespaces):
+        if ObjectName("namespaces", name.namespace, name.name).is_meant_by(name):
+            wanted.append(Wanted(name.name))  # `kubectl delete ns/shop` took its contents too
+        else:
+            wanted.append(Wanted(object=name))
+    return wanted

@@ -1,0 +1,176 @@
+"""Write the keys of an undelete plan, and see what Kubernetes makes of them.
+
+Each transaction writes only if its keys are absent, or unchanged since the plan. Repeating it is therefore safe.
+"""
+
+from __future__ import annotations
+
+import io
+import time
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import partial
+from itertools import groupby
+
+from fleetrecover import limits
+from fleetrecover import steps as s
+from fleetrecover.apply.driver import Driver
+from fleetrecover.cluster import objects
+from fleetrecover.cluster.objects import CLAIMS, NODE_PORTS, SERVICES, VOLUMES
+from fleetrecover.cluster.run_ids import run_paths
+from fleetrecover.commands import history as commands
+from fleetrecover.commands.base import Probe
+from fleetrecover.errors import StoppedPartWay
+from fleetrecover.etcd.history import KeyHistory, KeyWrite
+from fleetrecover.language import _
+from fleetrecover.planning.undelete import Conflict, UndeletePlan, fingerprint, key_name
+from fleetrecover.survey.live import RunningMember
+
+_ATTEMPTS = 10
+
+
+def _contended() -> StoppedPartWay:
+    return StoppedPartWay(
+        _("other clients keep creating and deleting these keys"), hint=_("run the same command again")
+    )
+
+
+@dataclass
+class KeyWriter:
+    """Writes through one member. It collects the keys that it `created`, and the last revision of each that it `replaced`."""
+
+    driver: Driver
+    member: RunningMember
+    run: str
+    history: KeyHistory
+    created: set[bytes] = field(default_factory=set)
+    replaced: dict[bytes, int] = field(default_factory=dict)
+
+    def write(self, plan: UndeletePlan) -> None:
+        """Write the plan's keys in its order. Raises RemoteError, StoppedPartWay."""
+        self._reserve_node_ports(plan.writes)
+        due = time.monotonic() + limits.TELL_AFTER
+        for conflict, group in groupby(plan.writes, lambda write: plan.replaces.get(write.key)):
+            if conflict is not None:
+                self._replace(conflict)
+                continue
+            writes = {write.key: write for write in group}
+            for batch in commands.batches((key, write.size) for key, write in writes.items()):
+                self._create({key: self.history.value(writes[key]) for key in batch})
+                if time.monotonic() >= due:
+                    due = time.monotonic() + limits.TELL_AGAIN
+                    done, total = len(self.created), len(plan.writes)
+                    self.driver.events.note(_("created {done:,} of {total:,} keys", done=done, total=total))
+
+    def _commit(self, transaction: bytes) -> bool:
+        node = self.member.node
+        action = commands.create_keys(self.member.ctl)
+        step = s.Step(node.name, run_paths(node, self.run), "")
+        result = self.driver.push(step, action, partial(io.BytesIO, transaction))
+        return Probe(action.command, commands.parse_transaction).parse(result).succeeded
+
+    def _create(self, values: Mapping[bytes, bytes]) -> None:
+        left = dict(values)
+        for __ in values:  # each failed comparison shows another key that a controller has created
+            if self._commit(commands.creates(list(left.items()))):
+                self.created.update(left)
+                return
+            for key in self.member.existing(left):
+                del left[key]
+            if not left:
+                return
+        raise _contended()
+
+    def _replace(self, conflict: Conflict) -> None:
+        key, value = conflict.earlier.key, self.history.value(conflict.earlier)
+        for __ in range(_ATTEMPTS):  # an update of its status can come between the read and the write
+            now = dict(self.member.stored([key])).get(key)
+            if now is None or fingerprint(key, now.value) != conflict.fingerprint:
+                return  # the operator agreed to give up another version. The final check names it
+            self.driver.journal.write("replace", name=key_name(key), revision=now.revision)
+            if self._commit(commands.replaces(key, value, now.revision)):
+                self.replaced[key] = now.revision
+                return
+
+    def _reserve_node_ports(self, writes: Sequence[KeyWrite]) -> None:
+        """Mark the services' node ports as taken. The API server would hand them out for up to three more minutes."""
+        ports: set[str] = set()
+        for write in writes:
+            if write.key.startswith(SERVICES):
+                ports |= objects.node_ports(self.history.value(write))
+        if not ports:
+            return
+        for __ in range(_ATTEMPTS):
+            now = dict(self.member.stored([NODE_PORTS])).get(NODE_PORTS)
+            if now is None:
+                return
+            value = objects.with_ports_reserved(now.value, ports)
+            if value == now.value or self._commit(commands.replaces(NODE_PORTS, value, now.revision)):
+                return
+        raise _contended()
+
+
+def holds_soon(condition: Callable[[], bool], sleep: Callable[[float], None]) -> bool:
+    """Return whether a condition holds within the time that the controllers get."""
+    deadline = time.monotonic() + limits.CONTROLLERS
+    while not condition():
+        if time.monotonic() >= deadline:
+            return False
+        sleep(limits.POLL)
+    return True
+
+
+def unbound_claims(
+    member: RunningMember, history: KeyHistory, writes: Sequence[KeyWrite], sleep: Callable[[float], None]
+) -> list[bytes]:
+    """Wait until Kubernetes has bound the claims among the writes to their old volumes. Return those that it has not."""
+    pending: dict[bytes, tuple[str, bytes]] = {}
+    for write in writes:
+        value = history.value(write) if write.key.startswith(CLAIMS) else b""
+        if objects.phase(value) == "Bound":
+            pending[write.key] = objects.metadata_or_empty(value).uid, VOLUMES + objects.volume_of(value).encode()
+    lost: list[bytes] = []
+
+    def are_decided() -> bool:
+        now = member.values([*pending, *(volume for __, volume in pending.values())])
+        for key, (uid, volume_key) in list(pending.items()):
+            claim, volume = now.get(key, b""), now.get(volume_key, b"")
+            if not volume or objects.metadata_or_empty(claim).uid != uid or objects.claim_uid(volume) not in ("", uid):
+                lost.append(key)
+                del pending[key]
+            elif objects.phase(claim) == objects.phase(volume) == "Bound":  # the claim's own status is only our copy
+                del pending[key]
+        return not pending
+
+    holds_soon(are_decided, sleep)
+    return [*lost, *pending]
+
+
+def read_back(
+    member: RunningMember, history: KeyHistory, writes: Sequence[KeyWrite], written: set[bytes]
+) -> tuple[list[bytes], list[Conflict]]:
+    """Return the keys whose objects have gone again, and those at which another client was first with something else."""
+    expected = {write.key: write for write in writes}
+    vanished: list[bytes] = []
+    conflicts: list[Conflict] = []
+    for batch in commands.batches((write.key, write.size) for write in writes):
+        stored = dict(member.stored(batch))
+        for key in batch:
+            then, now = history.value(expected[key]), stored.get(key)
+            if objects.is_replaceable(key, then) or objects.has_finished(key, then):
+                continue  # controllers delete these in their normal work
+            if now is None or objects.is_terminating(now.value):
+                vanished.append(key)
+            elif key not in written:
+                if state := objects.difference(key, then, now.value):
+                    conflicts.append(Conflict(expected[key], state))
+            elif _is_another(then, now):
+                vanished.append(key)
+    return vanished, conflicts
+
+
+def _is_another(written: bytes, now: commands.StoredKey) -> bool:
+    """Return whether a key was deleted and created again since we wrote it, and not just updated."""
+    if now.version == 1:
+        return now.value != written
+    return objects.metadata_or_empty(now.value).uid != objects.metadata_or_empty(written).uid

@@ -1,0 +1,96 @@
+"""Helm's release records: a Secret or ConfigMap `sh.helm.release.v1.RELEASE.vN` for each revision of a release.
+
+`helm uninstall` sets the newest record to `uninstalling`, deletes the release's objects, and then deletes all records. With
+`--keep-history` it sets the newest to `uninstalled` instead (pkg/action/uninstall.go).
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from fleetrecover.cluster import objects
+from fleetrecover.etcd.clock import RevisionClock
+from fleetrecover.etcd.history import KeyHistory, KeyWrite
+
+_STORES = (b"/registry/secrets/", b"/registry/configmaps/")
+_RECORD = re.compile(rb"(/registry/(?:secrets|configmaps)/[^/]+/sh\.helm\.release\.v1\.[^/]+\.v)(\d{1,9})")
+_TIMEOUT = 300.0
+"""Helm's default for how long it waits, in seconds."""
+_WRITES_TO_DEPLOY = 2
+"""Helm creates a record as pending, and then sets it to deployed."""
+
+
+def is_record(key: bytes) -> bool:
+    """Return whether a key is a release record."""
+    return _RECORD.fullmatch(key) is not None
+
+
+def newest_record(history: KeyHistory, key: bytes, value: bytes, at: int) -> KeyWrite | None:
+    """Return the newest record, at a revision, of the release to which an object or another record belongs."""
+    marks = objects.labels_and_annotations(value)
+    if own := _RECORD.fullmatch(key):
+        prefixes = [own[1]]
+    elif release := marks.get("meta.helm.sh/release-name"):
+        name = f"{marks.get('meta.helm.sh/release-namespace')}/sh.helm.release.v1.{release}.v"
+        prefixes = [store + name.encode(errors="replace") for store in _STORES]
+    else:
+        return None
+    records = {}
+    for prefix in prefixes:
+        for write in history.under(prefix, at):
+            if (found := _RECORD.fullmatch(write.key)) and found[1] == prefix:
+                records[int(found[2])] = write
+    return records[max(records)] if records else None
+
+
+def was_pruned(history: KeyHistory, deletion: KeyWrite) -> bool:
+    """Return whether a record was deleted while its release went on, as `--history-max` does before an upgrade."""
+    if _went_with_its_namespace(history, deletion):
+        return False
+    newest = newest_record(history, deletion.key, b"", deletion.revision)
+    if newest is None:
+        return False
+    end = history.next_deletion(newest)
+    if end is None:
+        return True
+    # An upgrade would have added a record, and an uninstall that came later would have written to this one.
+    return newest_record(history, deletion.key, b"", end.revision - 1) != newest
+
+
+def uninstall_began(history: KeyHistory, clock: RevisionClock, end: KeyWrite) -> int:
+    """Return the revision at which Helm marked a record for the uninstall that `end` concludes."""
+    began = end.revision
+    newest = newest_record(history, end.key, b"", end.revision - 1)
+    if newest is None or newest.key != end.key or _went_with_its_namespace(history, end):
+        return began
+    for write in history.versions(end.key, end.revision - 1):
+        value = history.value(write)
+        if objects.metadata(value) is not None:
+            marked = _status(value) in ("uninstalling", "uninstalled")
+        else:
+            # An encrypted record shows only when it was written. The last write counts, if it is recent and no deployment's.
+            then, now = clock.time_of(write.revision), clock.time_of(end.revision)
+            recent = then is not None and now is not None and now - then < _TIMEOUT
+            marked = write == newest and write.version > _WRITES_TO_DEPLOY and recent
+        if not marked:
+            break
+        began = write.revision
+    return began
+
+
+def kept_uninstalls(history: KeyHistory) -> Iterator[KeyWrite]:
+    """Yield the writes that concluded an uninstall with `--keep-history`."""
+    for store in _STORES:
+        for key in filter(is_record, history.keys_ever(store)):
+            for write in history.versions(key):
+                if write.revision > history.first and _status(history.value(write)) == "uninstalled":
+                    yield write
+
+
+def _went_with_its_namespace(history: KeyHistory, end: KeyWrite) -> bool:
+    return any(objects.is_terminating(history.value_at(key, end.revision)) for key in objects.containers_of(end.key))
+
+
+def _status(record: bytes) -> str:
+    return objects.labels_and_annotations(record).get("status", "")

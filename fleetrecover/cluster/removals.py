@@ -1,0 +1,163 @@
+"""The removal of each single key in a history: when it began, which other removal caused it, and whether it is routine."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from itertools import chain, islice
+
+from fleetrecover import bounds
+from fleetrecover.cluster import helm, objects
+from fleetrecover.cluster.losses import Effect, classify
+from fleetrecover.cluster.objects import CLAIMS, DEFINITIONS, ENDPOINTS, JOBS, NAMESPACES, PODS, SERVICES, VOLUMES
+from fleetrecover.etcd.clock import RevisionClock
+from fleetrecover.etcd.history import KeyHistory, KeyWrite
+
+_ROUTINE_KINDS = frozenset({"ipaddresses", "certificatesigningrequests", "volumeattachments", "csinodes"})
+"""Kinds that Kubernetes creates and deletes by itself, without an owner that shows it."""
+
+
+@dataclass(eq=False)
+class Removal:
+    """A key that went from revision `began` to `ended`. `last` is its last version. An unfinished one is still terminating."""
+
+    last: KeyWrite
+    began: int
+    ended: int
+    finished: bool = True
+    cause: Removal | None = None
+
+    @property
+    def key(self) -> bytes:
+        """The key."""
+        return self.last.key
+
+    @property
+    def root(self) -> Removal:
+        """The removal that someone asked for, and that led to this one."""
+        found = self
+        while found.cause is not None:
+            found = found.cause
+        return found
+
+
+def first_marked(history: KeyHistory, write: KeyWrite) -> int:
+    """Return the revision since which an object has had a `deletionTimestamp`, or else that of this write."""
+    began = write.revision
+    for earlier in history.versions(write.key, write.revision - 1):
+        if not objects.is_terminating(history.value(earlier)):
+            break
+        began = earlier.revision
+    return began
+
+
+def still_terminating(history: KeyHistory) -> Iterator[Removal]:
+    """Yield the unfinished removals of the kinds that hold data or other objects."""
+    for prefix in (NAMESPACES, DEFINITIONS, CLAIMS, VOLUMES):
+        for write in history.under(prefix):
+            if objects.is_terminating(history.value(write)):
+                yield Removal(write, first_marked(history, write), history.last, finished=False)
+
+
+def has_expired(history: KeyHistory, write: KeyWrite) -> bool:
+    """Return whether this version of an object had served its purpose when it was deleted, and so must stay away."""
+    if not (helm.is_record(write.key) or write.key.startswith((JOBS, PODS))):
+        return False
+    end = history.next_deletion(write)
+    if helm.is_record(write.key):
+        return end is not None and helm.was_pruned(history, end)
+    then = history.value(write)
+    if objects.has_finished(write.key, then):
+        return write.key.startswith(JOBS) and objects.has_ttl(then)  # Kubernetes would delete it again
+    if end is None:
+        return False
+    # It would run a second time. A pod that was stopped by its deletion ends too, so only earlier versions count.
+    return objects.has_finished(write.key, history.value_at(write.key, first_marked(history, end) - 1))
+
+
+def removals(history: KeyHistory, clock: RevisionClock) -> list[Removal]:
+    """Return the removals in the order in which they began, without routine ones and all that those caused."""
+    # One more than `undelete` takes, so that it refuses a deletion that is cut short here.
+    found = list(islice(_finished(history, clock), bounds.DELETED_KEYS + 1))
+    found += still_terminating(history)
+    found.sort(key=lambda each: each.began)
+    causes = _Causes(history)
+    for removal in found:
+        removal.cause = causes.of(removal)
+        causes.add(removal)  # afterwards, so that causes cannot form a cycle
+    routine = {each for each in found if each.cause is None and _is_routine(history, each)}
+    return [each for each in found if each.root not in routine]
+
+
+def _finished(history: KeyHistory, clock: RevisionClock) -> Iterator[Removal]:
+    for end in chain(helm.kept_uninstalls(history), history.deletions()):
+        if classify(end.key, Effect.REMOVED) is None:  # a heartbeat
+            continue
+        last = history.get(end.key, end.revision - 1)
+        if last is None or last.lease:
+            continue
+        began = first_marked(history, end)
+        if helm.is_record(end.key):
+            began = min(began, helm.uninstall_began(history, clock, end))
+        yield Removal(last, began, end.revision)
+
+
+def _is_routine(history: KeyHistory, removal: Removal) -> bool:
+    """Return whether a removal that no other one caused is part of a cluster's normal work."""
+    key = removal.key
+    before = history.get(key, removal.began - 1) or removal.last
+    value = history.value(before)
+    if objects.kind_of(key) in _ROUTINE_KINDS or objects.is_derived(key, value) or has_expired(history, before):
+        return True
+    if objects.has_finished(key, value) and (
+        key.startswith(PODS) or "helm.sh/hook" in objects.labels_and_annotations(value)
+    ):
+        return True
+    # A controller replaces what it controls, but it cannot replace a claim's data.
+    return bool(objects.metadata_or_empty(value).controller) and not key.startswith(CLAIMS)
+
+
+class _Causes:
+    """The latest removal so far of each key and each uid."""
+
+    def __init__(self, history: KeyHistory) -> None:
+        self.history = history
+        self.by_key: dict[bytes, Removal] = {}
+        self.by_uid: dict[str, Removal] = {}
+
+    def add(self, removal: Removal) -> None:
+        self.by_key[removal.key] = removal
+        if uid := objects.metadata_or_empty(self.history.value(removal.last)).uid:
+            self.by_uid[uid] = removal
+
+    def of(self, removal: Removal) -> Removal | None:
+        value = self.history.value(removal.last)
+        return self._owner(removal, value) or self._container(removal, value)
+
+    def _owner(self, removal: Removal, value: bytes) -> Removal | None:
+        """Return the removal of the owner, service or claim that this object followed."""
+        if removal.key.startswith(ENDPOINTS):
+            service = SERVICES + removal.key.removeprefix(ENDPOINTS)
+            return None if self.history.get(service, removal.began) else self.by_key.get(service)
+        uids = objects.metadata_or_empty(value).owners
+        if removal.key.startswith(VOLUMES) and objects.loses_its_data(value):
+            uids += (objects.claim_uid(value),)
+        gone = []
+        for uid in self.by_uid.keys() & uids:
+            owner = self.by_uid[uid]
+            now = objects.metadata_or_empty(self.history.value_at(owner.key, removal.began))
+            if now.uid != uid or now.terminating:  # else it had been brought back
+                gone.append(owner)
+        # The garbage collector waits for the last owner.
+        return max(gone, key=lambda each: each.began, default=None)
+
+    def _container(self, removal: Removal, value: bytes) -> Removal | None:
+        """Return the removal of the namespace, definition or Helm release during which this object went."""
+        keys = objects.containers_of(removal.key)
+        if record := helm.newest_record(self.history, removal.key, value, removal.began):
+            keys.append(record.key)
+        for key in keys:
+            container = self.by_key.get(key)
+            if container is not None and removal.began <= container.ended:
+                return container
+        return None

@@ -1,0 +1,57 @@
+# Functions that pause and resume this host's controller manager, which need not be run in the way that its etcd is.
+# $FR_MARK exists during a pause. Its first line says what runs the controller manager, and its second what paused it.
+manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || manifests=
+manifests=${manifests:-/etc/kubernetes/manifests}
+manifest=${manifests%/}/$FR_NAME.yaml
+aside=${manifests%/}.paused-$FR_NAME.yaml
+is_running() { [ -n "$(host_process kube-controller)" ]; }
+is_stopped() { ! is_running; }
+supervisor() {
+  if [ -s "$FR_MARK" ]; then head -n 1 "$FR_MARK"; return; fi
+  if [ -f "$manifest" ] && systemctl is-active --quiet kubelet 2>/dev/null; then echo kubelet; return; fi
+  # A unit comes before a container, because it would start its container again.
+  case $(systemctl is-active "$FR_NAME.service" 2>/dev/null) in active | activating) echo systemctl; return ;; esac
+  for cli in docker podman; do
+    if [ "$($cli inspect --type container -f '{{.State.Running}}' "$FR_NAME" 2>/dev/null)" = true ]; then echo $cli; return; fi
+  done
+}
+await() {
+  deadline=$(($(date +%s) + FR_SECONDS))
+  until "$1"; do
+    [ "$(date +%s)" -lt "$deadline" ] || { echo "$FR_NAME did not $2 within $FR_SECONDS s" >&2; return 1; }
+    sleep 0.2 2>/dev/null || sleep 1
+  done
+}
+pause() {
+  by=$(supervisor)
+  if [ -z "$by" ]; then await is_stopped stop; return; fi
+  # The mark is on disk first, so that no interruption leaves a pause that nothing shows.
+  (umask 022; printf '%s\n' "$by" "$1" >"$FR_MARK.new")
+  sync "$FR_MARK.new" 2>/dev/null || sync
+  mv "$FR_MARK.new" "$FR_MARK"
+  sync "${FR_MARK%/*}" 2>/dev/null || sync
+  case $by in
+    kubelet) [ ! -f "$manifest" ] || mv "$manifest" "$aside" ;;
+    systemctl | docker | podman) "$by" stop "$FR_NAME" >/dev/null ;;
+  esac
+  await is_stopped stop
+}
+resume() {
+  [ -s "$FR_MARK" ] || return 0
+  by=$(supervisor)
+  case $by in
+    kubelet)
+      # A manifest that was written meanwhile, as by an upgrade, is the newer one.
+      if [ -f "$manifest" ]; then rm -f "$aside"; else mv "$aside" "$manifest"; fi
+      sync "$manifests" 2>/dev/null || sync
+      ;;
+    systemctl | docker | podman) "$by" start "$FR_NAME" >/dev/null ;;
+  esac
+  await is_running start
+  rm -f "$FR_MARK"
+}
+describe_pause() {
+  [ -s "$FR_MARK" ] || return 0
+  echo "paused-by=$(sed -n 2p "$FR_MARK" | cut -c 1-1000)"
+  if [ "$(supervisor)" = kubelet ]; then echo "start=mv $aside $manifest"; else echo "start=$(supervisor) start $FR_NAME"; fi
+}

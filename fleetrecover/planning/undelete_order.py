@@ -1,0 +1,68 @@
+"""The order in which objects come back, so that a controller or operator finds what an object needs."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from enum import IntEnum, auto
+
+from fleetrecover.cluster import objects
+from fleetrecover.cluster.objects import CLAIMS, DEFINITIONS, NAMESPACES, VOLUMES, ObjectMetadata
+from fleetrecover.etcd.history import KeyHistory, KeyWrite
+
+_RUNNING = (*objects.WORKLOADS, "replicasets", "pods")
+
+
+class _Rank(IntEnum):
+    DEFINITION = auto()
+    VOLUME = auto()
+    CLAIM = auto()
+    CONFIGURATION = auto()
+    WORKLOAD = auto()
+    CUSTOM_RESOURCE = auto()
+
+
+def concerns_controllers(key: bytes, meta: ObjectMetadata) -> bool:
+    """Return whether a controller would create or delete something if it saw this object without the others."""
+    return bool(meta.owners) or key.startswith((CLAIMS, VOLUMES)) or objects.kind_of(key) in _RUNNING
+
+
+def owner_chain(key: bytes, coming: Mapping[bytes, ObjectMetadata], by_uid: Mapping[str, bytes]) -> list[bytes]:
+    """Return a key, its owner, that one's owner and so on, as far as they come back too."""
+    chain = [key]
+    while True:
+        owners = [by_uid[uid] for uid in coming[chain[-1]].owners if uid in by_uid]
+        if not owners or owners[0] in chain:
+            return chain
+        chain.append(owners[0])
+
+
+def ordered(
+    history: KeyHistory, writes: Mapping[bytes, KeyWrite], coming: Mapping[bytes, ObjectMetadata], *, paused: bool
+) -> tuple[KeyWrite, ...]:
+    """Return the writes of the keys that are `coming`, in a safe order."""
+    by_uid = {meta.uid: key for key, meta in coming.items()}
+    ranks = {key: _rank(history, writes[key]) for key in coming}
+
+    def position(key: bytes) -> tuple[object, ...]:
+        chain = owner_chain(key, coming, by_uid)
+        if paused:  # an operator must find a resource's Secrets and claims, or it makes new ones
+            return ranks[key], len(chain), writes[key].created, key
+        # The garbage collector deletes a dependent that precedes its owner, so each follows its owner directly.
+        top = chain[-1]
+        return ranks[top], writes[top].created, top, len(chain), ranks[key], key
+
+    return tuple(writes[key] for key in sorted(coming, key=position))
+
+
+def _rank(history: KeyHistory, write: KeyWrite) -> _Rank:
+    kind = objects.kind_of(write.key)
+    if write.key.startswith((NAMESPACES, DEFINITIONS)):
+        return _Rank.DEFINITION
+    # Kubernetes destroys a volume with the policy Delete as soon as it sees it without its claim. That one comes later.
+    if write.key.startswith(VOLUMES) and not objects.loses_its_data(history.value(write)):
+        return _Rank.VOLUME
+    if write.key.startswith(CLAIMS):
+        return _Rank.CLAIM
+    if kind in _RUNNING:
+        return _Rank.WORKLOAD
+    return _Rank.CUSTOM_RESOURCE if "." in kind else _Rank.CONFIGURATION

@@ -1,0 +1,51 @@
+"""The last check of `undelete`, and the guard of `--replace`."""
+
+from fleetrecover.apply.undelete import KeyWriter, read_back, unbound_claims
+from fleetrecover.etcd.protobuf import bytes_field
+from fleetrecover.planning.undelete import Wanted, key_name, plan_undelete
+from tests.fakes.history import Story, key_of
+
+BOUND = bytes_field(1, b"Bound")
+
+
+def test_every_object_that_is_not_back_is_named_but_no_replaced_pod():
+    story = Story()
+    for name in ("gone", "going", "other", "overtaken", "updated"):
+        story.put(f"secrets/shop/{name}")
+    story.put("pods/shop/p", controller="r")
+    writes = list(story.history.under(b""))
+    story.delete("secrets/shop/gone", "pods/shop/p")
+    story.put("secrets/shop/going", terminating=True)
+    story.put("secrets/shop/other", uid="new")
+    story.put("secrets/shop/overtaken", uid="new")
+    story.put("secrets/shop/updated", spec=b"by its operator")
+    written = {each.key for each in writes} - {key_of("secrets/shop/overtaken")}
+    vanished, [conflict] = read_back(story, story.history, writes, written)
+    assert list(map(key_name, vanished)) == ["secrets/shop/going", "secrets/shop/gone", "secrets/shop/other"]
+    assert key_name(conflict.earlier.key) == "secrets/shop/overtaken"
+
+
+def test_a_claim_counts_once_its_old_volume_is_bound_to_it():
+    story = Story()
+    for name in ("gone", "slow", "taken"):
+        story.put(f"persistentvolumeclaims/shop/{name}", uid=name, spec=bytes_field(3, name.encode()), status=BOUND)
+    writes, waits = list(story.history.under(b"")), []
+
+    def volume(name, claim, status):
+        return story.put(f"persistentvolumes/{name}", spec=bytes_field(4, bytes_field(4, claim)), status=status)
+
+    volume("taken", b"another", BOUND)
+    volume("slow", b"slow", bytes_field(1, b"Released"))
+    unbound = unbound_claims(story, story.history, writes, lambda __: waits.append(volume("slow", b"slow", BOUND)))
+    assert [key.rpartition(b"/")[2] for key in unbound] == [b"gone", b"taken"] and len(waits) == 1
+
+
+def test_an_object_that_changed_after_the_list_is_not_replaced():
+    story = Story()
+    at = story.put("secrets/shop/db", spec=b"first")
+    story.put("secrets/shop/db", spec=b"listed")
+    plan = plan_undelete(story.history, Wanted("shop"), at, story, lambda __: "", replace=True)
+    story.put("secrets/shop/db", spec=b"later")
+    writer = KeyWriter(None, story, "run", story.history)  # without a driver, any write fails
+    writer.write(plan)
+    assert plan.replaces and not writer.replaced

@@ -1,0 +1,59 @@
+"""Objects are found by what kubectl users type."""
+
+import json
+
+import pytest
+
+from fleetrecover.cluster.object_lookup import find_object, versions_of
+from fleetrecover.cluster.objects import ObjectName
+from fleetrecover.errors import Refused, UsageError
+from tests.fakes.history import WIDGETS, Story, key_of
+
+
+@pytest.fixture
+def story():
+    made = Story()
+    made.put(
+        WIDGETS, json.dumps({"metadata": {}, "spec": {"names": {"kind": "Widget", "shortNames": ["wd"]}}}).encode()
+    )
+    for place in (
+        "deployments/shop",
+        "resourcequotas/shop",
+        "resourcequotas/mail",
+        "clusterroles",
+        "lab.test/widgets/shop",
+    ):
+        made.put(f"{place}/web")
+    made.delete(WIDGETS, "lab.test/widgets/shop/web")
+    return made
+
+
+@pytest.mark.parametrize(
+    ("kind", "namespace", "place"),
+    [
+        ("deploy", "", "deployments/shop"),
+        ("deployment.apps", "shop", "deployments/shop"),
+        ("quota", "mail", "resourcequotas/mail"),
+        ("clusterrole", "shop", "clusterroles"),
+        ("wd", "shop", "lab.test/widgets/shop"),
+    ],
+)
+def test_a_name_is_found(story, kind, namespace, place):
+    assert find_object(story.history, ObjectName(kind, namespace, "web")) == key_of(f"{place}/web")
+
+
+def test_an_unknown_kind_and_an_ambiguous_name_are_errors(story):
+    assert find_object(story.history, ObjectName("sts", "shop", "web")) is None
+    with pytest.raises(UsageError, match="no kind deplyo"):
+        find_object(story.history, ObjectName("deplyo", "shop", "web"))
+    with pytest.raises(Refused, match="resourcequotas/mail/web, resourcequotas/shop/web"):
+        find_object(story.history, ObjectName("quota", "", "web"))
+
+
+def test_versions_tell_a_change_from_a_status_update(story):
+    name = "deployments/shop/web"
+    for fields in ({"status": b"ready"}, {"spec": b"scaled"}, {"terminating": True}):
+        story.put(name, **fields)
+    story.delete(name)
+    changes = [each.change for each in versions_of(story.history, key_of(name))]
+    assert changes == ["deleted", "terminating", "changed", "status", "created"]

@@ -1,0 +1,218 @@
+"""Accidents are reversed under all of Kubernetes' controllers, and Kubernetes, kubectl and Helm judge the result."""
+
+import json
+import re
+import shlex
+import signal
+from base64 import b64decode
+from dataclasses import replace
+
+import pytest
+
+from fleetrecover.lab import conda, control_plane
+from fleetrecover.lab.api_client import ApiFailed
+from fleetrecover.lab.system import wait_until
+from tests.e2e.kube import CLAIM, NODE_PORT, POD, Kube, pods_of, until
+from tests.e2e.test_history import document, typed
+
+pytestmark = pytest.mark.lab
+SLOW = pytest.mark.slow
+MANAGER = "grep -lsx kube-controller /proc/[0-9]*/comm || true"
+SERVERS = "grep -lsxE 'etcd|kube-apiserver' /proc/[0-9]*/comm || true"
+
+
+@pytest.fixture(scope="module")
+def programs(tmp_path_factory):
+    prefix = tmp_path_factory.mktemp("clients") / "prefix"
+    conda.install(["kubernetes-helm=3", "kubernetes-client=1.34"], prefix)
+    return prefix / "bin"
+
+
+def processes(lab, script):
+    return [lab.shell(host.name, script) for host in lab.hosts]
+
+
+def command_in(text):
+    return text.split("`")[1]
+
+
+def password(kube, name):
+    return b64decode(kube.get(f"secrets/shop/{name}")["data"]["password"]).decode()
+
+
+def test_one_printed_command_reverses_a_large_accident(fleet):
+    lab, tool = fleet(3, "3.5.16", kubernetes_version="1.34.3")
+    kube = Kube(lab)
+    kube.make("configmaps/default/unwanted")
+    kube.delete("configmaps/default/unwanted")
+    kube.open_shop(250)
+    role = kube.make("clusterroles/shop")
+    kube.await_renewals(4)
+    had, servers = kube.state(), processes(lab, SERVERS)
+    kube.delete("clusterroles/shop", "namespaces/shop")
+    lab.client().compact()
+
+    history = document(tool, "history")
+    accident, earlier = history["deletions"]
+    assert earlier["command"] == "fleetrecover undelete --object configmaps/default/unwanted"
+    done = typed(tool, lab, history["next"])
+
+    assert done["created"] == sum(each["count"] for each in accident["objects"]) > 250
+    assert done["revision"] == accident["revision"] and done["pause"]["hosts"] == ["etcd1"]
+    assert kube.state() == had and password(kube, "web") == "password-of-web"
+    assert kube.get("clusterroles/shop")["metadata"]["uid"] == role["metadata"]["uid"]
+    assert kube.get("namespaces/shop")["status"]["phase"] == "Active" and not kube.get("configmaps/default/unwanted")
+    assert processes(lab, SERVERS) == servers
+    with pytest.raises(ApiFailed, match="already allocated"):
+        kube.make("services/default/taker", spec=NODE_PORT)
+    kube.make("deployments/shop/later", spec=pods_of("later"))
+    until(lambda: any(name.startswith("later") for name in kube.all("pods")), "the controllers to work")
+
+
+@SLOW
+def test_helm_upgrades_a_release_after_its_uninstall_was_reversed(fleet, programs, tmp_path):
+    lab, tool = fleet(1, "3.5.16", kubernetes_version="1.34.3")
+    kube, chart = Kube(lab, programs), tmp_path / "chart"
+    (chart / "templates").mkdir(parents=True)
+    (chart / "Chart.yaml").write_text("apiVersion: v2\nname: web\nversion: 1.0.0\n")
+    for body in (
+        {"apiVersion": "v1", "kind": "Service", "spec": NODE_PORT},
+        {"apiVersion": "apps/v1", "kind": "Deployment", "spec": pods_of("web")},
+        {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole"},
+    ):
+        (chart / f"templates/{body['kind']}.yaml").write_text(
+            json.dumps({"metadata": {"name": "web"}, **body}, indent=1)
+        )
+    upgrade = f"helm -n shop upgrade web {chart} --history-max 2"
+    for command in (f"helm -n shop install web {chart} --create-namespace", upgrade, upgrade):
+        kube.type(command)
+    until(lambda: kube.all("pods"), "the pod")
+    assert document(tool, "history")["deletions"] == []
+
+    for number, (keeping, option) in enumerate((("", ""), ("--keep-history", " --replace")), 1):
+        had = kube.state()
+        kube.type(f"helm -n shop uninstall web {keeping}")
+        until(lambda: not kube.all("pods"), "the pod to go")
+        lab.client().compact()
+        history = document(tool, "history")
+        assert len(history["deletions"]) == number
+        typed(tool, lab, history["next"] + option)
+        assert kube.state() == had and kube.get("clusterroles/web")
+        assert json.loads(kube.type("helm -n shop status web -o json"))["info"]["status"] == "deployed"
+        kube.type(upgrade)
+
+
+def stopped_while_writing(lab, tool, words, number):
+    """Send a signal as soon as some more of the config maps are back."""
+    client, prefix = lab.client(), "/registry/configmaps/shop/"
+    before = len(client.keys(prefix))
+    process = tool.start(*words)
+    wait_until(lambda: len(client.keys(prefix)) > before or process.poll() is not None, "the first keys", 300, 0.02)
+    process.send_signal(number)
+    __, said = process.communicate(timeout=300)
+    return process.returncode, said
+
+
+@SLOW
+@pytest.mark.parametrize(("runtime", "nodes"), [("docker", 3), ("static-pod", 1)])
+def test_an_interrupted_and_a_killed_undelete_are_finished_by_repeating_them(fleet, runtime, nodes):
+    lab, tool = fleet(nodes, "3.5.16", runtime=runtime, kubernetes_version="1.34.3")
+    kube = Kube(lab)
+    kube.open_shop(0)
+    for number in range(12):  # a transaction for each
+        kube.make(f"configmaps/shop/large{number}", data={"a": "b" * 600_000})
+    had = kube.state()
+    kube.delete("namespaces/shop")
+    if nodes > 1:
+        control_plane.spread(lab)
+    servers = processes(lab, SERVERS)
+    words = ("undelete", "--namespace", "shop", "--yes", lab.name)
+
+    code, said = stopped_while_writing(lab, tool, words, signal.SIGINT)
+    assert code == 130 and "nothing was changed" not in said and all(processes(lab, MANAGER)), said
+    code, said = stopped_while_writing(lab, tool, words, signal.SIGKILL)
+    assert code == -9 and not any(processes(lab, MANAGER)) and not kube.all("statefulsets"), said
+
+    diagnosis = document(tool, "diagnose", code=10)
+    paused = [each["node"] for each in diagnosis["findings"] if each["code"] == "controllers-paused"]
+    assert paused == [host.name for host in lab.hosts]
+    assert "`fleetrecover undelete --namespace shop`" in tool.run("diagnose").out
+    assert document(tool, *words)["pause"]["hosts"] == paused
+    assert all(processes(lab, MANAGER)) and processes(lab, SERVERS) == servers
+    assert kube.state() == had
+    document(tool, "diagnose")
+
+
+@SLOW
+def test_the_printed_steps_save_a_terminating_claim_and_keep_both_volumes(fleet, programs, tmp_path):
+    lab, tool = fleet(1, "3.5.16", kubernetes_version="1.34.3")
+    tool = replace(tool, inventory=tmp_path / "hosts.toml")  # this one relies on the order alone
+    tool.inventory.write_text(lab.inventory.read_text() + "\n[kubernetes]\nrestart = []\n")
+    kube, claim = Kube(lab, programs), "persistentvolumeclaims/shop/data"
+
+    def sync(secret):
+        kube.make("namespaces/shop")
+        kube.make("secrets/shop/db", stringData={"password": secret})
+        kube.make(claim, spec=CLAIM)
+        kube.await_claims(1)
+        until(lambda: kube.get("serviceaccounts/shop/default"), "the service account")
+        return kube.bound()["data"]
+
+    kube.add_volumes(2, "Delete")
+    old = sync("hunter2")
+    mounts = {**POD, "nodeName": "worker", "volumes": [{"name": "d", "persistentVolumeClaim": {"claimName": "data"}}]}
+    kube.make("nodes/worker")
+    kube.make("pods/shop/db", spec=mounts)
+    kube.make("configmaps/shop/held", {"finalizers": ["lab.test/operator"]})
+    kube.delete(claim, "namespaces/shop", wait=False)
+    until(lambda: "deletionTimestamp" in kube.get("configmaps/shop/held")["metadata"], "the namespace controller")
+
+    history = document(tool, "history")
+    namespace, data = history["terminating"]
+    assert data["waits_for"] == ["pods/shop/db"] and history["next"] is None
+    assert "finalizer lab.test/operator of configmaps/shop/held" in namespace["waits_for"]
+    refused = tool.run("undelete", "-n", "shop", "--yes", lab.name)
+    assert refused.code == 20 and command_in(refused.err) == command_in(data["steps"][0])
+    for step in namespace["steps"]:
+        kube.type(command_in(step))
+    assert kube.get(f"persistentvolumes/{old}")["spec"]["persistentVolumeReclaimPolicy"] == "Retain"
+    kube.type("kubectl delete -n shop pod db --force")  # in the kubelet's place
+    until(lambda: not kube.get("namespaces/shop"), "the namespace to go")
+
+    new = sync("generated")
+    command = document(tool, "history")["next"]
+    ran = tool.run(*shlex.split(command)[1:], "--yes", lab.name)
+    assert ran.code == 10 and "Can race:" in ran.err and password(kube, "db") == "generated", ran.err
+    assert set(re.findall(r"(\S+) \(made again\)", ran.out)) == {"namespaces/shop", "secrets/shop/db", claim}
+    done = typed(tool, lab, command + " --replace", code=10)
+    assert password(kube, "db") == "hunter2" and kube.bound() == {"data": new}
+
+    retain, delete, undelete = map(command_in, done["not_back"][0]["steps"])
+    for each in (retain, "kubectl delete -n shop pod db --force", delete):
+        kube.type(each)
+    typed(tool, lab, undelete)
+    assert kube.bound() == {"data": old}
+    assert kube.get(f"persistentvolumes/{new}")["status"]["phase"] == "Released"
+
+    versions = document(tool, "history", "--object", "secret/db", "-n", "shop")["versions"]
+    assert [each["change"] for each in versions] == ["changed", "created", "deleted", "created"]
+    assert {"name": "secrets/shop/db", "revision": versions[1]["revision"]} in done["replaced"]
+    assert "hunter2" not in tool.run("history", "--object", "secret/db", "-v").out
+    assert tool.run("undelete", "--object", "sekret/shop/db").code == 2
+
+
+@SLOW
+@pytest.mark.timeout(3600)
+def test_ten_rescues_of_a_thousand_objects(fleet):
+    lab, tool = fleet(1, "3.5.16", kubernetes_version="1.34.3")
+    kube = Kube(lab)
+    kube.open_shop(1000)
+    had = kube.state()
+    for __ in range(10):
+        kube.delete("namespaces/shop")
+        lab.client().compact()
+        done = typed(tool, lab, "fleetrecover undelete --namespace shop")
+        print(f"{done['created']} objects, paused for {done['pause']['seconds']} s")
+        assert kube.state() == had
+    kube.await_renewals(15)
+    assert kube.state() == had
