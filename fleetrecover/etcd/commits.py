@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from itertools import pairwise
+from typing import NamedTuple
 
 from fleetrecover.errors import FormatError, OddAnswer
 from fleetrecover.etcd import bbolt, integrity
@@ -18,6 +19,8 @@ from fleetrecover.etcd.integrity import KeyVersion
 
 _MOST_PAGES = 2048
 """How many pages of one level are compared, the last ones. A compaction rewrites about 500 in one transaction."""
+_KEY, _META, _LEASE = b"key", b"meta", b"lease"
+_LEASE_ID_BYTES = 8
 
 
 @dataclass(frozen=True)
@@ -47,10 +50,16 @@ class LastCommit:
         """Return a revision whose key differs from the previous transaction's by more than a compaction, or 0."""
         for row in self.removed.values():
             now = newest.get(row.key)
+            # A compaction removes a row that a later one supersedes, and the deletion of a key that stays deleted.
             superseded = now is not None and now.revision >= row.revision
-            if not superseded and not (row.value is None and (now is None or now.value is None)):
+            stays_deleted = row.value is None and (now is None or now.value is None)
+            if not superseded and not stays_deleted:
                 return row.revision
-        return next((row.revision for row in self.added if row.value is not None and newest.get(row.key) == row), 0)
+        for row in self.added:
+            # No transaction adds an old row, so this is a stale page. It matters only if a client would read it.
+            if row.value is not None and newest.get(row.key) == row:
+                return row.revision
+        return 0
 
 
 def cached(read: ReadPages) -> ReadPages:
@@ -68,29 +77,86 @@ def cached(read: ReadPages) -> ReadPages:
 def last_commit(read: ReadPages, db: DbFacts) -> LastCommit | None:
     """Compare the two transactions; None if the previous one is unreadable. Raises FormatError for a row that is not etcd's."""
     metas = sorted(integrity._metas(read), key=lambda meta: meta.txid, reverse=True)
-    if len({meta.root for meta in metas}) != 2:
+    if len({meta.root for meta in metas}) != 2:  # one meta page is lost, or both name the same tree
         return None
-    now, before = (_Side(_Tree(meta, "db")) for meta in metas)
+    now = _Side(_Tree(metas[0], "db"))
+    before = _Side(_Tree(metas[1], "db"))
     try:
-        commit, upto = bbolt.drive(_compared(now, before, db), read)
-    except OddAnswer:
+        commit, complete_until = bbolt.drive(_compared(now, before, db), read)
+    except OddAnswer:  # the host failed, which says nothing about the file
         raise
     except FormatError:
         return None
-    new = now.rows.keys() - before.rows.keys()
-    return replace(
-        commit,
-        added=now.parsed(each for each in new if each <= upto),
-        written=now.parsed(each for each in new if each > before.last),
-        altered=now.parsed(each for each, row in now.rows.items() if before.rows.get(each, row) != row),
+    added, written, altered = [], [], []
+    for position, row in now.rows.items():
+        if position in before.rows:
+            if before.rows[position] != row:
+                altered.append(position)
+        elif position > before.last:
+            written.append(position)
+        elif position <= complete_until:
+            added.append(position)
+    return replace(commit, added=now.parsed(added), written=now.parsed(written), altered=now.parsed(altered))
+
+
+def _compared(now: _Side, before: _Side, db: DbFacts) -> Plan[tuple[LastCommit, bytes]]:
+    """Read the pages that differ. Returns what only the previous tree has, and the last row up to which it has them all."""
+    buckets, old_buckets = yield from bbolt.together([now.read_buckets(), before.read_buckets()])
+    __, __, index, leases = yield from bbolt.together(
+        [
+            now.measure(buckets[_KEY]),
+            before.measure(old_buckets[_KEY]),
+            _consistent_index(before.tree, old_buckets[_META]),
+            _rewritten_leases(before.tree, old_buckets[_LEASE], buckets[_LEASE]),
+        ]
     )
+    # A tree of another height may be one page of an interrupted transaction, and lack every older row.
+    complete_until = before.last if now.height == before.height else b""
+    yield from _read_differing_pages(now, before)
+
+    revision = max(db.revision, db.scheduled_compact_revision)
+    beyond = []
+    removed = {}
+    for row in before.parsed(before.rows.keys() - now.rows.keys()):
+        if row.revision > revision:
+            beyond.append(row)
+        else:
+            removed[row.key] = row
+    return LastCommit(index, tuple(beyond), removed, leases=leases), complete_until
 
 
-def _lease_ids(rows: Iterable[tuple[int, bytes, bytes]]) -> frozenset[int]:
-    """Return the ids in the rows of the bucket `lease`. Raises FormatError."""
-    keys = [key for _, key, _ in rows]
-    _require(all(len(key) == 8 for key in keys))
-    return frozenset(int.from_bytes(key, "big") for key in keys)
+def _consistent_index(tree: _Tree, meta: _Bucket) -> Plan[int]:
+    for __, key, value in (yield from tree.contents(meta)):
+        if key == b"consistent_index":
+            return int.from_bytes(value, "big")
+    return 0
+
+
+def _rewritten_leases(tree: _Tree, old: _Bucket, new: _Bucket) -> Plan[frozenset[int] | None]:
+    """Read the previous transaction's lease ids; None unless the last one wrote pages of their own for them."""
+    if new.root in (0, old.root):  # an inline bucket is part of the root page, and cannot be lost alone
+        return None
+    ids = set()
+    for __, key, __ in (yield from tree.contents(old)):
+        _require(len(key) == _LEASE_ID_BYTES)
+        ids.add(int.from_bytes(key, "big"))
+    return frozenset(ids)
+
+
+def _read_differing_pages(now: _Side, before: _Side) -> Plan[None]:
+    """Go down both trees to their rows, and skip each subtree that they share."""
+    while height := max(now.height, before.height):
+        shared = {link.identity for link in now.level} & {link.identity for link in before.level}
+        descents = []
+        for side in (now, before):
+            side.level = [link for link in side.level if link.identity not in shared]
+            if len(side.level) > _MOST_PAGES:
+                side.level = side.level[-_MOST_PAGES:]
+                # Both skip the earlier rows, or those would seem to be missing from this side.
+                now.since = before.since = max(now.since, side.level[0].first or b"")
+            if side.height == height:
+                descents.append(side.descend())
+        yield from bbolt.together(descents)
 
 
 def _require(holds: bool) -> None:
@@ -98,87 +164,89 @@ def _require(holds: bool) -> None:
         raise FormatError(integrity.FOREIGN_PAGE, source="db")
 
 
+def _is_position(key: bytes) -> bool:
+    """Return whether a key is a revision: 8 bytes, `_`, 8 bytes, and `t` for a deletion."""
+    return len(key) in (17, 18) and key[8:9] == b"_"
+
+
+class _Link(NamedTuple):
+    """A page as its parent names it, with its first key and upper bound. The root has neither."""
+
+    page: int
+    first: bytes | None = None
+    end: bytes | None = None
+
+    @property
+    def identity(self) -> tuple[int, bytes | None]:
+        return self.page, self.first
+
+
 @dataclass
 class _Side:
-    """One tree's bucket `key`, read level by level. `level` has the id, first key and upper bound of the pages to read next."""
+    """One tree's bucket `key`, read level by level. `level` has the pages to read next, and `last` is its last row."""
 
     tree: _Tree
-    level: list[tuple[int, bytes | None, bytes | None]] = field(default_factory=list)
+    level: list[_Link] = field(default_factory=list)
     height: int = 0
     last: bytes = b""
     since: bytes = b""  # rows before this one were not compared
     rows: dict[bytes, bytes] = field(default_factory=dict)
 
     def parsed(self, positions: Iterable[bytes]) -> tuple[KeyVersion, ...]:
-        rows = (integrity._version((0, each, self.rows[each])) for each in sorted(positions) if each >= self.since)
-        return tuple(row for row in rows if row.key)
+        versions = []
+        for position in sorted(positions):
+            if position < self.since:
+                continue
+            version = integrity._version((0, position, self.rows[position]))
+            if version.key:  # a revision bump writes a row without one
+                versions.append(version)
+        return tuple(versions)
+
+    def read_buckets(self) -> Plan[dict[bytes, _Bucket]]:
+        buckets = {}
+        for flags, name, value in (yield from self.tree.contents(_Bucket(self.tree.meta.root))):
+            if flags & bbolt.BUCKET_LEAF:
+                buckets[name] = self.tree.bucket(value)
+        _require({_KEY, _META, _LEASE} <= buckets.keys())
+        return buckets
 
     def measure(self, bucket: _Bucket) -> Plan[None]:
+        """Find `height` and `last`, along the tree's right edge."""
         if bucket.inline is not None:
-            self.take(bucket.inline, None, None)
+            self.take(bucket.inline, _Link(0))
             self.last = max(self.rows, default=b"")
             return
-        self.level, page_id = [(bucket.root, None, None)], bucket.root
-        while self.height < bbolt.MAX_DEPTH:
+        self.level = [_Link(bucket.root)]
+        page_id = bucket.root
+        while self.height < bbolt.MAX_DEPTH:  # overwritten pages can form a cycle
             self.height += 1
             [page] = yield from self.tree.load([page_id])
             if page.flags == bbolt.LEAF:
-                self.last = max((key for _, key, _ in self.tree.pairs(page)), default=b"")
+                self.last = max((key for __, key, __ in self.tree.pairs(page)), default=b"")
                 return
             page_id = self.tree.children(page)[-1]
 
     def descend(self) -> Plan[None]:
-        level, self.level = self.level, []
-        pages = yield from self.tree.load([page_id for page_id, _, _ in level], bbolt.MAX_NODE)
+        links, self.level = self.level, []
+        pages = yield from self.tree.load([link.page for link in links], bbolt.MAX_NODE)
+        _require(len(pages) == len(links))
         self.height -= 1
-        _require(len(pages) == len(level) and all((page.flags == bbolt.LEAF) == (not self.height) for page in pages))
-        for page, (_, first, end) in zip(pages, level, strict=True):
-            self.take(page, first, end)
+        for page, link in zip(pages, links, strict=True):
+            _require((page.flags == bbolt.LEAF) == (self.height == 0))  # all leaves of a B+ tree are at one depth
+            self.take(page, link)
 
-    def take(self, page: _Page, first: bytes | None, end: bytes | None) -> None:
+    def take(self, page: _Page, link: _Link) -> None:
+        """Collect a leaf's rows, or a branch's children."""
+        keys = []
         if page.flags == bbolt.LEAF:
-            rows = [(key, value) for _, key, value in self.tree.pairs(page)]
-            self.rows.update(rows)
-            keys = [key for key, _ in rows]
+            for __, key, value in self.tree.pairs(page):
+                self.rows[key] = value
+                keys.append(key)
         else:
-            children = list(self.tree.ranges(page))
-            self.level += [(page_id, begins, following or end) for page_id, begins, following in children]
-            keys = [begins for _, begins, _ in children]
-        _require(all(len(key) in (17, 18) and key[8:9] == b"_" for key in keys))
-        _require(first is None or keys[:1] == [first])
-        _require(all(one < other for one, other in pairwise([*keys, end or b"\xff"])))
-
-
-def _compared(now: _Side, before: _Side, db: DbFacts) -> Plan[tuple[LastCommit, bytes]]:
-    """Read the pages that differ. Returns what only the previous tree has, and the last row up to which it has them all."""
-    sides, trees = (now, before), (now.tree, before.tree)
-    roots = yield from bbolt.together([tree.contents(_Bucket(tree.meta.root)) for tree in trees])
-    buckets = [
-        {name: tree.bucket(value) for flags, name, value in root if flags & bbolt.BUCKET_LEAF}
-        for tree, root in zip(trees, roots, strict=True)
-    ]
-    _require(all({b"key", b"meta", b"lease"} <= each.keys() for each in buckets))
-    # An inline bucket is part of the root page, and cannot be lost alone.
-    wrote_leases = buckets[0][b"lease"].root not in (0, buckets[1][b"lease"].root)
-    small = [before.tree.contents(buckets[1][name]) for name in (b"meta", b"lease")[: 1 + wrote_leases]]
-    _, _, meta, *leases = yield from bbolt.together(
-        [*(side.measure(each[b"key"]) for side, each in zip(sides, buckets, strict=True)), *small]
-    )
-    # A tree of another height may be one page of an interrupted transaction, and lack every older row.
-    upto = before.last if now.height == before.height else b""
-    while height := max(now.height, before.height):
-        shared = {each[:2] for each in now.level} & {each[:2] for each in before.level}
-        for side in sides:
-            side.level = [each for each in side.level if each[:2] not in shared]
-            if len(side.level) > _MOST_PAGES:
-                side.level = side.level[-_MOST_PAGES:]
-                now.since = before.since = max(now.since, side.level[0][1] or b"")
-        yield from bbolt.together([side.descend() for side in sides if side.height == height])
-    gone = before.parsed(before.rows.keys() - now.rows.keys())
-    revision = max(db.revision, db.scheduled_compact_revision)
-    return LastCommit(
-        next((int.from_bytes(value, "big") for _, key, value in meta if key == b"consistent_index"), 0),
-        tuple(row for row in gone if row.revision > revision),
-        {row.key: row for row in gone if row.revision <= revision},
-        leases=_lease_ids(leases[0]) if leases else None,
-    ), upto
+            for child, first, following in self.tree.ranges(page):
+                self.level.append(_Link(child, first, following or link.end))
+                keys.append(first)
+        # A page that was reused has another bucket's keys, or keys outside of the range that its parent gives.
+        _require(all(map(_is_position, keys)))
+        _require(link.first is None or keys[:1] == [link.first])
+        _require(all(one < other for one, other in pairwise([*keys, link.end or b"\xff"])))
