@@ -24,6 +24,7 @@ from fleetrecover.errors import StoppedPartWay
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.language import _
 from fleetrecover.planning.undelete import Conflict, UndeletePlan, fingerprint, key_name
+from fleetrecover.planning.undelete_order import transactions
 from fleetrecover.survey.live import RunningMember
 
 _ATTEMPTS = 10
@@ -54,9 +55,8 @@ class KeyWriter:
             if conflict is not None:
                 self._replace(conflict)
                 continue
-            writes = {write.key: write for write in group}
-            for batch in commands.batches((key, write.size) for key, write in writes.items()):
-                self._create({key: self.history.value(writes[key]) for key in batch})
+            for batch in transactions(self.history, list(group)):
+                self._create({write.key: self.history.value(write) for write in batch})
                 if time.monotonic() >= due:
                     due = time.monotonic() + limits.TELL_AGAIN
                     done, total = len(self.created), len(plan.writes)

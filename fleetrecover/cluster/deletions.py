@@ -181,7 +181,7 @@ def _plain_options(history: KeyHistory, first: Removal, keys: Sequence[bytes], n
     newest = next(history.versions(first.key))
     if newest.revision <= first.ended and first_marked(history, newest) == first.began:
         at = ()  # it is the default moment
-    if first.key == NAMESPACES + namespace.encode():
+    if first.key == NAMESPACES + namespace.encode() and first.began < first.ended:  # else it is encrypted
         return ("--namespace", namespace, *at)
     if keys == [first.key] and not first.key.startswith(NAMESPACES):
         return ("--object", str(name_of(first.key)), *at)

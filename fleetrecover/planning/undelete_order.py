@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from enum import IntEnum, auto
 
 from fleetrecover.cluster import objects
 from fleetrecover.cluster.objects import CLAIMS, DEFINITIONS, NAMESPACES, VOLUMES, ObjectMetadata
+from fleetrecover.commands.history import batches
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 
 _RUNNING = (*objects.WORKLOADS, "replicasets", "pods")
@@ -45,13 +46,29 @@ def ordered(
 
     def position(key: bytes) -> tuple[object, ...]:
         chain = owner_chain(key, coming, by_uid)
-        if paused:  # an operator must find a resource's Secrets and claims, or it makes new ones
-            return ranks[key], len(chain), writes[key].created, key
-        # The garbage collector deletes a dependent that precedes its owner, so each follows its owner directly.
         top = chain[-1]
+        if paused and ranks[top] == _Rank.CUSTOM_RESOURCE:
+            # An operator must find a resource's Secrets and claims, or it makes new ones.
+            return ranks[key], writes[top].created, top, len(chain), ranks[key], key
+        # The garbage collector deletes a dependent that precedes its owner, also after an interrupted pause.
         return ranks[top], writes[top].created, top, len(chain), ranks[key], key
 
     return tuple(writes[key] for key in sorted(coming, key=position))
+
+
+def transactions(history: KeyHistory, writes: Sequence[KeyWrite]) -> Iterator[Sequence[KeyWrite]]:
+    """Cut ordered writes into transactions. An owner stays with the dependents that follow it, if they fit in one."""
+    start = 0
+    while start < len(writes):
+        sizes = ((writes[at].key, writes[at].size) for at in range(start, len(writes)))
+        end = start + len(next(batches(sizes)))
+        if end < len(writes):
+            for cut in range(end, start, -1):
+                if not objects.metadata_or_empty(history.value(writes[cut])).owners:
+                    end = cut
+                    break
+        yield writes[start:end]
+        start = end
 
 
 def _rank(history: KeyHistory, write: KeyWrite) -> _Rank:

@@ -8,6 +8,7 @@ from fleetrecover.cluster.objects import ObjectName
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.protobuf import bytes_field, number_field
 from fleetrecover.planning.undelete import Wanted, key_name, last_deletion, plan_undelete
+from fleetrecover.planning.undelete_order import transactions
 from tests.fakes.history import COMPLETE, WIDGETS, Story
 
 SHOP = Wanted("shop")
@@ -111,7 +112,7 @@ def conflicts(plan):
 
 
 @pytest.mark.parametrize(
-    ("paused", "order"), [(True, "kept data owned doomed db sts w"), (False, "kept data doomed db sts owned w")]
+    ("paused", "order"), [(True, "kept data tls doomed db sts owned w"), (False, "kept data doomed db sts owned w tls")]
 )
 def test_data_comes_before_workloads_and_without_a_pause_after_its_owner(story, paused, order):
     objects = {
@@ -119,6 +120,7 @@ def test_data_comes_before_workloads_and_without_a_pause_after_its_owner(story, 
         "statefulsets/shop/sts": {},
         "persistentvolumes/doomed": {"spec": bytes_field(5, b"Delete")},
         "secrets/shop/db": {},
+        "secrets/shop/tls": {"controller": "lab.test/widgets/shop/w"},
         "persistentvolumeclaims/shop/owned": {"controller": "statefulsets/shop/sts"},
         "persistentvolumeclaims/shop/data": {},
         "persistentvolumes/kept": {},
@@ -128,6 +130,15 @@ def test_data_comes_before_workloads_and_without_a_pause_after_its_owner(story, 
     story.delete(*objects)
     plan = planned(story, Wanted(prefix=b"/registry/"), at, paused=paused)
     assert [name.rpartition("/")[2] for name in names(plan)] == order.split() and plan.races
+
+
+def test_no_transaction_ends_between_an_owner_and_its_claims(story):
+    lost = [*(f"configmaps/shop/{number}" for number in range(98)), "statefulsets/shop/s"]
+    for name in lost:
+        story.put(name)
+    story.put("persistentvolumeclaims/shop/data", controller=lost[-1])
+    story.delete_namespace("shop", *lost, "persistentvolumeclaims/shop/data")
+    assert [len(each) for each in transactions(story.history, planned(story).writes)] == [99, 2]
 
 
 def test_only_what_a_person_would_miss_is_a_conflict(story):
