@@ -65,13 +65,14 @@ test-all: export PYTEST_ADDOPTS += --hypothesis-seed=$(FLEETRECOVER_SEED)
 test-all: test  ## every test, on fixed seeds
 	@command -v debootstrap >/dev/null || ! $(PROBE) 2>/dev/null \
 	  || DEBIAN_FRONTEND=noninteractive apt-get install -qq --yes debootstrap debian-archive-keyring >/dev/null
-	@$(BIN)/pytest -m slow -n $(JOBS) --dist worksteal --no-loadscope-reorder --durations=15
+	@$(BIN)/pytest -m slow -n 3 --dist worksteal --no-loadscope-reorder --durations=15
 
 generated: FLEETRECOVER_SEED ?= 1
 generated: $(READY)  ## 100,000 outages, 100,000 Raft histories and a million damaged files: hours
 	@$(BIN)/python -m tests.worlds --worlds 100000 --seed $(FLEETRECOVER_SEED)
 	@$(BIN)/python -m tests.simulation --histories 100000 --seed $(FLEETRECOVER_SEED)
 	@$(BIN)/python -m tests.etcd.fuzz 1000000 $(FLEETRECOVER_SEED)
+	@FLEETRECOVER_RESEEDS=100000 FLEETRECOVER_LAB_WORLDS=200 $(BIN)/pytest -m slow tests/simulation/test_reseed.py tests/e2e/test_worlds.py
 
 nightly: test-all  ## another name for test-all
 

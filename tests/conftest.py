@@ -87,6 +87,16 @@ def pytest_itemcollected(item: pytest.Item) -> None:
         item.add_marker(pytest.mark.slow if beyond % marker.kwargs.get("every", 2) else pytest.mark.long)
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> Iterator[None]:
+    """Take a worker's labs down when it turns to other tests. Idle clusters would use the processor until the run ends."""
+    labs = (getattr(item, "funcargs", None) or {}).get("labs", {})
+    yield
+    if nextitem is not None and nextitem.path != item.path and "labs" not in nextitem.fixturenames:
+        while labs:
+            labs.popitem()[1].down()
+
+
 def pytest_collection_finish() -> None:
     """Thousands of tests are there until the end: nothing gained by looking through them with every collection of garbage."""
     gc.collect()

@@ -50,8 +50,13 @@ def tree_of(path):
     return ast.parse(path.read_text())
 
 
+@cache
+def all_nodes(path):
+    return list(ast.walk(tree_of(path)))
+
+
 def nodes_of(module, kind):
-    return [node for node in ast.walk(tree_of(MODULES[module])) if isinstance(node, kind)]
+    return [node for node in all_nodes(MODULES[module]) if isinstance(node, kind)]
 
 
 @cache

@@ -403,6 +403,7 @@ def words_of(value: ast.expr, names: dict[str, list[ast.expr]]) -> Iterator[str]
         yield from (word for each in names.get(value.id, ()) for word in words_of(each, {}))
 
 
+@cache
 def codes(release: Release) -> list[str]:
     """The codes of findings, exclusions and the like: each word that is passed as a `code`, or stands in an enum `…Code`."""
     places: dict[str, set[int]] = {}

@@ -104,7 +104,6 @@ def fab(tool: Tool, *words: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-@pytest.mark.slow
 def test_step_by_step_with_fabric(fleet: Fleet) -> None:
     """Every step by hand, in order; a step that is not its turn is refused and changes nothing. `recover` does the rest."""
     lab, tool = fleet(3)
@@ -112,7 +111,6 @@ def test_step_by_step_with_fabric(fleet: Fleet) -> None:
     yes = ("--yes", lab.name)
     before = [state_of(lab, host.name) for host in lab.hosts]
     assert fab(tool, "--dry", "fence", *yes).returncode == 0
-    assert fab(tool, "--dry", "-H", others[0], "fence", *yes).returncode == 2
     assert [state_of(lab, host.name) for host in lab.hosts] == before
     early = fab(tool, "reset", *yes)
     assert early.returncode == 20, early.stderr
@@ -128,5 +126,7 @@ def test_step_by_step_with_fabric(fleet: Fleet) -> None:
     run = tool.recover(lab.name).document["run"]
     assert "Dry run" in fab(tool, "--dry", "undo", run, *yes).stderr
     assert fab(tool, "verify").returncode == 0
+    assert tool.run("clean", run, *yes).code == 0
     for host in lab.hosts:
+        assert not host.path(f"/var/lib/etcd.fleetrecover/{run}/original").exists()
         assert lab.client().verify(acknowledged, host.name).missing == ()

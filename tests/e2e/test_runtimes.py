@@ -96,7 +96,8 @@ def test_the_contract_with_systemd(fleet: Fleet) -> None:
     contract.lives(node_of(lab, lab.hosts[0].name, Systemd()), PATHS, DATA)
 
 
-@pytest.mark.parametrize("kind", [pytest.param("docker", marks=pytest.mark.slow), "process"])
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["docker", "process"])
 def test_the_contract(three: tuple[Lab, Tool], kind: str) -> None:
     lab, _ = three
     if kind == "process":

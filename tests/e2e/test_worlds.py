@@ -1,8 +1,7 @@
 """Random worlds on real hosts, brought back by the program's own words alone, none by more than five commands.
 
-`make test-all` plays two hundred; $FLEETRECOVER_WORLDS says which.
-The lines of `pytest -s` that begin with | are a
-table of them.
+`make test-all` plays sixteen, or $FLEETRECOVER_LAB_WORLDS; $FLEETRECOVER_WORLDS says which.
+The lines of `pytest -s` that begin with | are a table of them.
 """
 
 from __future__ import annotations
@@ -16,7 +15,7 @@ from tests.conftest import WORLDS
 from tests.e2e.conftest import Fleet
 from tests.worlds.lab import LabWorld, draw, work
 
-FEW, MANY = 12, 200
+FEW, MANY = 12, int(os.environ.get("FLEETRECOVER_LAB_WORLDS", "16"))
 SIZES = (2, 3, 3, 3, 4, 5, 5)
 """How many hosts a fleet has at night; by day it has three."""
 RUNTIMES = ("docker", "docker", "docker", "systemd")
@@ -48,7 +47,7 @@ def one_world(fleet: Fleet, seed: str, hosts: int = 3, runtime: str = "docker") 
 
 
 @pytest.mark.lab
-@pytest.mark.parametrize("number", [pytest.param(n, marks=pytest.mark.slow if n >= 1 else ()) for n in range(FEW)])
+@pytest.mark.parametrize("number", range(FEW))
 @pytest.mark.slow
 def test_a_world(fleet: Fleet, number: int) -> None:
     one_world(fleet, seed_of(number))

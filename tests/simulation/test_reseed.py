@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+
 import pytest
 
 from tests.simulation.reseed import Rules, Tally, history
@@ -30,10 +32,12 @@ def test_nothing_that_was_promised_is_lost_and_nothing_since() -> None:
 
 
 @pytest.mark.slow
-def test_the_same_in_a_hundred_thousand() -> None:
-    seen = played(100_000, name="nightly")
+def test_the_same_in_many_more() -> None:
+    """`make generated` plays 100,000."""
+    count = int(os.environ.get("FLEETRECOVER_RESEEDS", "5000"))
+    seen = played(count, name="nightly")
     assert seen.failures == []
-    assert seen.complete > 20_000
+    assert seen.complete > count / 5
 
 
 @pytest.mark.sampled(first=1)

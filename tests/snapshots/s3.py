@@ -14,10 +14,12 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from fleetrecover.errors import InputError
 from fleetrecover.lab import conda
 from fleetrecover.lab.packages import cache_directory
 from fleetrecover.lab.pki import Authority
 from fleetrecover.model import S3Settings
+from tests.machine import unavailable
 
 BUCKET, FOLDER = "backups", "prod"
 
@@ -28,7 +30,10 @@ def rclone() -> Path:
     if not target.exists():
         target.parent.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=target.parent) as scratch:
-            conda.install(["rclone>=1.70"], Path(scratch, "prefix"))
+            try:
+                conda.install(["rclone>=1.70"], Path(scratch, "prefix"))
+            except InputError as error:
+                unavailable(error.message)
             Path(shutil.copy(Path(scratch, "prefix/bin/rclone"), scratch)).replace(target)
     return target
 

@@ -30,7 +30,7 @@ from tests.worlds.seams import exchanged
 
 LIVES = 40
 WORLDS = 100
-"""`make test` plays so many; `make test-all` plays three times as many more, and 100,000 with `python -m tests.worlds`."""
+"""`make test` plays so many; `make test-all` plays three times as many more, and `make generated` 100,000."""
 
 
 @pytest.fixture
