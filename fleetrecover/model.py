@@ -8,6 +8,7 @@ from __future__ import annotations
 import posixpath
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
+from contextvars import ContextVar
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO, Protocol, runtime_checkable
@@ -184,6 +185,10 @@ class Result:
     def error_text(self) -> str:
         """Standard error as text, stripped."""
         return self.stderr.decode("utf-8", "replace").strip()
+
+
+ARRIVING: ContextVar[Callable[[int, int], None] | None] = ContextVar("arriving", default=None)
+"""Called with the bytes received and expected, while a command runs that has printed `sending BYTES` to standard error."""
 
 
 class Transport(Protocol):

@@ -16,7 +16,7 @@ import posixpath
 from collections.abc import Callable
 from dataclasses import asdict, replace
 
-from fleetrecover import bounds, limits
+from fleetrecover import limits
 from fleetrecover import steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.instances import describe_instance, remove_ours
@@ -31,18 +31,17 @@ from fleetrecover.commands.seed import throw_away
 from fleetrecover.errors import CommandFailed, FormatError, OutcomeUnknown, Unreachable
 from fleetrecover.etcd import bbolt
 from fleetrecover.etcd.bump import bump_plan
+from fleetrecover.etcd.etcdctl import EndpointStatus
 from fleetrecover.etcd.log import Position
 from fleetrecover.facts import Proof
 from fleetrecover.language import _
-from fleetrecover.survey.reader import read_remote_db
+from fleetrecover.survey.reader import read_remote_db, remote_pages
 from fleetrecover.util.text import version_numbers
 
 WITHOUT = _(
     "only a copy was changed; if it fails again, `fleetrecover recover --keep-revision` recovers without a bump"
 )
 WITH_VALUES = commands.WITH_VALUES
-_PAGE_BYTES = 64 * bounds.MIB
-"""The share of a database whose keys are listed at once. etcd needs about as much memory for it."""
 
 
 def bump_booted(driver: Driver, step: s.BumpBooted) -> str:
@@ -146,7 +145,7 @@ def bump_hashed(driver: Driver, step: s.Quarantine, boot: Callable[[], object]) 
     reader, status = await_survivor(driver, step)
     revision = status.header.revision
     if not hashes_compacted(status.version):
-        return None
+        return _bump_listed(driver, step, status)
     driver.act(step, space.compact(ctl, revision, physical=False))
     reader.foresee([ctl.key_count(), ctl.hashkv(0)])
     keys, proof = reader.read(ctl.key_count()), read_proof(driver, reader, ctl, status, revision)
@@ -160,6 +159,26 @@ def bump_hashed(driver: Driver, step: s.Quarantine, boot: Callable[[], object]) 
         return None
     _patch(driver, step, "booted", database, before, step.bump)
     return replace(proof, compact_revision=revision + step.bump, bump=step.bump)
+
+
+def _bump_listed(driver: Driver, step: s.Quarantine, status: EndpointStatus) -> Proof:
+    """Like `bump_hashed`, for an etcd that refuses to hash the raised revision once a client has written.
+
+    It still lists the keys at that revision, so the proof has the digest that `bump_running` would compare. That digest
+    leaves out keys with a lease, and therefore holds even if one expires before etcd stops.
+    """
+    ctl = isolated_ctl(driver, step.node, step.container)
+    keys = driver.read(step.node, commands.content(ctl, values=False, pages=status.db_size // commands.PAGE_BYTES + 1))
+    driver.act(step, driver.rt(step.node).stop(step.container))
+    revision = raise_revision(driver, step, "booted", step.bump)
+    # A write that is replayed after the bump would get another revision.
+    if revision < status.header.revision:
+        raise _failed(
+            step,
+            _("the isolated etcd stopped before it had saved revision {revision}", revision=status.header.revision),
+        )
+    ids = status.header.member_id, status.header.cluster_id
+    return Proof(revision, keys.short, commands.OF_LISTING, *ids, status.version, bump=step.bump)
 
 
 def raise_revision(driver: Driver, step: s.Step, part: str, bump: int) -> int:
@@ -179,10 +198,8 @@ def _database(driver: Driver, step: s.Step, part: str) -> tuple[probes.WalFile, 
 
 
 def _patch(driver: Driver, step: s.Step, part: str, database: probes.WalFile, before: bbolt.DbFacts, bump: int) -> None:
-    reader, target = driver.reader(step.node), before.revision + bump
-    patches = bbolt.drive(
-        bump_plan(database.path, target), lambda wanted: reader.read(probes.ranges(database.path, wanted))
-    )
+    target = before.revision + bump
+    patches = bbolt.drive(bump_plan(database.path, target), remote_pages(driver.reader(step.node), database.path))
     driver.act(step, commands.patch_database(step.paths, part, patches))
     size = max(database.size, *(patch.offset + len(patch.data) for patch in patches))
     after = read_remote_db(driver.reader(step.node), replace(database, size=size))
@@ -209,7 +226,9 @@ def read_content(driver: Driver, step: s.Step, container: str) -> commands.KeyDi
     node = driver.survey.node(step.node)
     size = node.db.size if node.db is not None else 0
     from_index = version_numbers(version_of(driver.survey, node), 2) >= (3, 7)
-    listing = commands.content(ctl, values=size <= WITH_VALUES, pages=size // _PAGE_BYTES + 1, from_index=from_index)
+    listing = commands.content(
+        ctl, values=size <= WITH_VALUES, pages=size // commands.PAGE_BYTES + 1, from_index=from_index
+    )
     return driver.read(step.node, listing)
 
 

@@ -28,6 +28,10 @@ RECORD = "bump.json"
 """The file in BUMPED that says what was bumped, so that a resumed run can use that copy."""
 WITH_VALUES = 32 * bounds.MIB
 """The largest database whose values `content` covers. etcdctl prints about 20 MB of them a second."""
+OF_LISTING = -3
+"""The `compact_revision` of a proof whose hash is a `KeyDigest.short` without values, and not etcd's own."""
+PAGE_BYTES = 64 * bounds.MIB
+"""The share of a database whose keys are listed at once. etcd needs about as much memory for it."""
 PAGE = 50_000
 """Keys in one page of `content`. Each page costs a process and a walk over etcd's whole index, so there should be few."""
 
@@ -70,20 +74,30 @@ class KeyDigest:
     keys: int
     sha256: str
 
+    @property
+    def short(self) -> int:
+        """The first 48 bits of the SHA-256, which any reader of JSON keeps exactly."""
+        return int(self.sha256[:12], 16)
+
     def __str__(self) -> str:
         return f"{self.keys:,} keys with SHA-256 {self.sha256[:12]}"
 
 
 def content(
-    ctl: Etcdctl, page: int = PAGE, *, values: bool = True, pages: int = 1, from_index: bool = False
+    ctl: Etcdctl, page: int = PAGE, *, values: bool = True, pages: int = 1, from_index: bool = False, revision: int = 0
 ) -> Probe[KeyDigest]:
-    """Return a probe that hashes the current keys on the node. Unlike `hashkv`, the result is the same after a bump.
+    """Return a probe that hashes the keys on the node, now or at `revision`. Unlike `hashkv`, it is the same after a bump.
 
     Keys with a lease are left out, because leases expire in a booted copy. Without `values` it is many times faster, and a
     key's revision stands for its value: that names the row which holds the value, and a bump writes to no such row.
     etcd loads a page's values even then, so the keys are spread over at least `pages`. `from_index`: etcd is 3.7 or later.
     """
-    get = ctl.line(["get", "--consistency=s", *([] if values else ["--keys-only"])], timeout=limits.HASH)
+    words = ["get", "--consistency=s"]
+    if not values:
+        words.append("--keys-only")
+    if revision:
+        words.append(f"--rev={revision}")
+    get = ctl.line(words, timeout=limits.HASH)
     body, order = (_SORTED_PAGES, "LC_ALL=C sort | ") if from_index and not values else (_PAGES, "")
     script = (
         f'{SHA}get() {{ {get} "$@"; }}\n{_RECORDS}limit={page} pages={pages} from=\n{_SHORTER if pages > 1 else ""}'

@@ -154,7 +154,8 @@ def fetch(path: str, size: int) -> Command:
     """Stream a file to standard output."""
     shown = f"cat {quote(path)}"
     most = size + bounds.MIB  # a file that grows meanwhile is detected by its size
-    return Command("snapshot-fetch", f"{shown}\n", timeout=limits.for_line(size), shown=shown, most=most)
+    script = f"stat -L -c 'sending %s' {quote(path)} >&2 2>/dev/null\n{shown}\n"
+    return Command("snapshot-fetch", script, timeout=limits.for_line(size), shown=shown, most=most)
 
 
 def last_written(member: str, wal: str = "") -> Probe[float | None]:

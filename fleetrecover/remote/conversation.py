@@ -6,6 +6,7 @@ conversation after another in the same `sh`.
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
@@ -16,13 +17,14 @@ from fleetrecover._compat import keep_old_names
 from fleetrecover.commands.login_shell import PLAIN, LoginShell
 from fleetrecover.errors import LoginFailed, OutcomeUnknown, RemoteError, SudoFailed, SudoHangs, TooMuch, Unreachable
 from fleetrecover.language import _
-from fleetrecover.model import Command, Result
+from fleetrecover.model import ARRIVING, Command, Result
 from fleetrecover.remote.script import OPENING, Cutter, Flood, Script, batch_script, seconds
 from fleetrecover.runtime import manual
 
 OVERTIME = bounds.OVERTIME
 _AT_ONCE = 4 * bounds.MIB
 _CHUNK = 256 * 1024
+_SENDING = re.compile(rb"^sending (\d{1,15})\n", re.MULTILINE)
 
 Progress = Callable[[int], None]
 """Called with the number of bytes that have been moved so far."""
@@ -101,6 +103,7 @@ class Conversation:
             came = self._take_in()
             if came:
                 heard = self.clock()
+                self._report_arrival()
             if self._done > len(self.commands):
                 return self._results()
             if self._done != step:
@@ -130,6 +133,14 @@ class Conversation:
             if came > _AT_ONCE or self._done > len(self.commands):
                 break
         return came
+
+    def _report_arrival(self) -> None:
+        report = ARRIVING.get()
+        if report is None or self._out.done != self._err.done or self._err.size > _CHUNK:
+            return
+        announced = _SENDING.search(self._err.rest())
+        if announced is not None:
+            report(self._out.size, int(announced[1]))
 
     @property
     def _done(self) -> int:
@@ -185,7 +196,7 @@ class Conversation:
     def _results(self) -> list[Result]:
         # one stream may have brought a separator that nobody asked for
         pieces = zip(self.commands, self._out.codes, self._out.pieces, self._err.pieces, strict=False)
-        return [Result(command, code, out, err) for command, code, out, err in pieces]
+        return [Result(command, code, out, _SENDING.sub(b"", err)) for command, code, out, err in pieces]
 
     def _cut_off(self) -> RemoteError:
         """Say what is known when the streams end before the last separator."""

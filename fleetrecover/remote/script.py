@@ -161,6 +161,11 @@ class Cutter:
             self._cut(int(mark[2]))
             data, start = data[mark.end() :], 0
 
+    @property
+    def size(self) -> int:
+        """The bytes that the running command has printed."""
+        return self._size
+
     def rest(self) -> bytes:
         """What came after the last separator: the output of a command that did not end, or sh's last words."""
         return self._piece.getvalue() + self._tail

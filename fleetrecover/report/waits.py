@@ -18,7 +18,7 @@ from fleetrecover import limits
 from fleetrecover.commands import activity
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.language import _, formatted
-from fleetrecover.model import Command, Host, Result, Transport
+from fleetrecover.model import ARRIVING, Command, Host, Result, Transport
 
 if TYPE_CHECKING:
     from fleetrecover.steps import Stage
@@ -365,10 +365,12 @@ class PatientTransport:
         most = None if limit is None else limit + self._connect
         key = self._waits.begin(host.name, text, asked=asked, limit=most, connect=self._connect)
         how = _("no response")
+        before = ARRIVING.set(self._waits.moved)
         try:
             yield self._waits.get(key)
             how = ANSWERED
         finally:
+            ARRIVING.reset(before)
             self._waits.end(key, how)
 
 

@@ -192,6 +192,7 @@ class Quarantine(Step):
     bump: int = 0
     shrinks: bool = False
     boots_once: bool = False
+    lists_keys: bool = False  # with `boots_once`: the hash is that of a listing of the keys
 
     def explain(self, rt: Runtime) -> Explained:
         etcdctl = " ".join(rt.exec(self.container, (), ("etcdctl",)))
@@ -201,7 +202,10 @@ class Quarantine(Step):
         raises = ""
         if self.boots_once:
             raises = _("; raise its revision by {bump:,}", bump=self.bump)
-            proves = (f"{asked}; compact <its revision>; endpoint hashkv", stop, bump.patch_shown(self.paths, "booted"))
+            hashed = "compact <its revision>; endpoint hashkv"
+            if self.lists_keys:
+                hashed = 'get --from-key --keys-only "" | sha256sum'
+            proves = (f"{asked}; {hashed}", stop, bump.patch_shown(self.paths, "booted"))
         elif self.bump:
             raises = _("; raise its revision by {bump:,} and compare its keys", bump=self.bump)
             proves = (*bump_in_place(self, rt, self.container, "booted", rt.shown(self.spec)), *proves)

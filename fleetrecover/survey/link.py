@@ -6,9 +6,11 @@ import time
 from collections.abc import Callable
 
 from fleetrecover.commands import peer_copy, seed
+from fleetrecover.errors import RemoteError
 from fleetrecover.facts import Survey
-from fleetrecover.model import Host, Transport
-from fleetrecover.planning.methods.estimates import Link
+from fleetrecover.model import Transport
+from fleetrecover.planning.election import peer_endpoint
+from fleetrecover.planning.methods.estimates import NETWORK, Link
 from fleetrecover.remote import look_at
 from fleetrecover.survey.reader import NodeReader
 
@@ -16,15 +18,17 @@ from fleetrecover.survey.reader import NodeReader
 def measure_link(
     survey: Survey, transport: Transport, source: str, clock: Callable[[], float] = time.monotonic
 ) -> Link:
-    """Time a download from the host `source`, and look for openssl on every host."""
-
-    def query(host: Host) -> tuple[bool, float]:
-        reader = NodeReader(host, transport)
-        openssl, started = reader.read(peer_copy.has_openssl()), clock()
-        received = reader.read(seed.noise()) if host.name == source else 0
-        return openssl, received / max(clock() - started, 1e-6)
-
-    results = look_at([node.host for node in survey.nodes if node.accessible], query)
-    found = {name: result for name, result in results.items() if isinstance(result, tuple)}
-    without = frozenset(name for name, (openssl, _) in found.items() if not openssl)
-    return Link(found[source][1], without) if source in found and found[source][1] else Link(without_openssl=without)
+    """Look for openssl on every host. If any needs the bastion to get its data, time a download from the host `source`."""
+    nodes = [node for node in survey.nodes if node.accessible]
+    has_openssl = look_at(
+        [node.host for node in nodes], lambda host: NodeReader(host, transport).read(peer_copy.has_openssl())
+    )
+    without = frozenset(name for name, found in has_openssl.items() if found is False)
+    if not without and all(peer_endpoint(survey, node) for node in nodes):
+        return Link()
+    started = clock()
+    try:
+        received = NodeReader(survey.node(source).host, transport).read(seed.noise())
+    except RemoteError:  # the next step on that host reports it
+        return Link(without_openssl=without)
+    return Link(received / max(clock() - started, 1e-6) or NETWORK, without)

@@ -7,6 +7,7 @@ from enum import Enum, auto
 from functools import partial
 
 from fleetrecover.cluster.versions import running_version, version_of
+from fleetrecover.commands import bump
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.diagnosis.rules.versions import FIRST
 from fleetrecover.diagnosis.verification import Expectation, Verification, expectation, judge, whole_fleet
@@ -92,9 +93,12 @@ def take_hashes(
     then = None
     for node, status in zip(survey.healthy, survey.serving, strict=True):
         if proof is not None and status.member_id == proof.member_id:
-            then = found[node.name]
-            if proof.served != revision:
-                then = _hash(survey.fleet, node, readers[node.name], proof.served)
+            if proof.compact_revision == bump.OF_LISTING:
+                then = _listed(survey.fleet, node, readers[node.name], proof.served)
+            elif proof.served == revision:
+                then = _pair(found[node.name])
+            else:
+                then = _pair(_hash(survey.fleet, node, readers[node.name], proof.served))
 
     if not _are_comparable(survey, found):
         # For the revision of a compaction etcd returns a remembered hash, but it always computes the current one.
@@ -106,7 +110,19 @@ def take_hashes(
     if not _are_comparable(survey, found):
         found = ask(revision, of_keys=True)
     behind = tuple(name for name, hashed in found.items() if hashed is _NoHash.BEHIND)
-    return Hashes(revision, {name: _pair(hashed) for name, hashed in found.items()}, behind, _pair(then))
+    return Hashes(revision, {name: _pair(hashed) for name, hashed in found.items()}, behind, then)
+
+
+def _listed(fleet: Fleet, node: NodeFacts, reader: NodeReader, revision: int) -> tuple[int, int] | None:
+    """Return the digest of a member's keys at a revision, as a proof records it; None if they cannot be listed."""
+    container = running_container(fleet, node)
+    if container is None or node.status is None:
+        return None
+    ctl, pages = runtime_of(fleet, node.host).ctl(container), node.status.db_size // bump.PAGE_BYTES + 1
+    try:
+        return reader.read(bump.content(ctl, values=False, pages=pages, revision=revision)).short, bump.OF_LISTING
+    except (FormatError, RemoteError):
+        return None
 
 
 def _hash_members(survey: Survey, readers: dict[str, NodeReader], revision: int, *, of_keys: bool = False) -> _Answers:

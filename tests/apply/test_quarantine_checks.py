@@ -130,7 +130,6 @@ def test_the_raised_commit_is_read_back(
     ("version", "keys", "stopped_at", "patches", "boots"),
     [
         pytest.param("3.5.16", 3, 41, 1, 0, id="hashed"),
-        pytest.param("3.5.9", 3, 41, 0, 0, id="the member could not be asked for the hash"),
         pytest.param("3.5.16", 0, 41, 0, 0, id="no key"),
         pytest.param("3.5.16", 3, 42, 0, 1, id="a lease expired after the hash"),
     ],
@@ -151,6 +150,19 @@ def test_a_copy_is_bumped_without_a_second_boot_only_if_its_hash_will_hold(
     proof = bump.bump_hashed(applier(tmp_path, {"etcd1": answers(**said)}), step, lambda: booted.append(1))
     assert (len(patched), len(booted)) == (patches, boots)
     assert (proof and (proof.served, proof.compact_revision, proof.hash)) == ((1041, 1041, 7) if patches else None)
+
+
+@pytest.mark.parametrize("stopped_at", [40, 41, 42])
+def test_an_older_etcd_lists_its_keys_instead_and_must_have_saved_them(tmp_path, monkeypatch, stopped_at):
+    monkeypatch.setattr(bump, "raise_revision", lambda *_: stopped_at)
+    said = {"bump-content": b"keys 3\n" + b"0" * 11 + b"7" * 53 + b"\n", "*": b""}
+    work, step = applier(tmp_path, {"etcd1": answers(**said)}), replace(QUARANTINE, bump=1000, boots_once=True)
+    if stopped_at < 41:
+        with pytest.raises(CommandFailed, match="before it had saved revision 41"):
+            bump.bump_hashed(work, step, pytest.fail)
+    else:
+        proof = bump.bump_hashed(work, step, pytest.fail)
+        assert (proof.served, proof.compact_revision, proof.hash) == (1000 + stopped_at, bump.commands.OF_LISTING, 7)
 
 
 # --- members ---

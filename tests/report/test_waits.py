@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import io
+import random
+import re
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -11,6 +13,7 @@ from typing import IO, Any
 import pytest
 
 from fleetrecover import limits
+from fleetrecover.commands import probes
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import Unreachable
 from fleetrecover.model import Command, Fleet, Host, Result
@@ -20,6 +23,7 @@ from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.report.waits import PatientTransport, Waits
 from fleetrecover.steps import AwaitQuorum, EnsureImage, Fence, FenceTarget, Promote
 from tests.fakes.transport import FakeTransport
+from tests.survey.test_memory import Conversing
 
 PATHS = RunPaths("/keep", "r1")
 
@@ -179,3 +183,24 @@ def test_what_goes_on_in_the_background_is_waited_for_by_nobody() -> None:
     told = Told()
     PatientTransport(Slow(told, 3.0, {"etcd1": {"*": b""}}), told.waits, 10).batch(HOST, [Command("beat", "")])
     assert told.lines == []
+
+
+@pytest.mark.parametrize("packs", [False, True])
+def test_a_whole_segment_shows_its_bytes_and_the_time_left(tmp_path, packs) -> None:
+    told, dice, lines = Told(), random.Random(1), []
+    content = dice.randbytes(12_000_000)
+    if packs:
+        content = b"".join(content[at : at + 1000] * 3 for at in range(0, len(content), 1000))
+    (tmp_path / "0.wal").write_bytes(content)
+    moved = told.waits.moved
+
+    def slowly(done, whole):
+        moved(done, whole)
+        if done and not lines:
+            lines.extend(told.after(10))
+
+    told.waits.moved = slowly
+    probe = probes.wal_file(str(tmp_path / "0.wal"))
+    [result] = PatientTransport(Conversing(), told.waits, 5).batch(Host("etcd1", "127.0.0.1"), [probe.command])
+    assert re.search(r"etcd1: .* \d+ of 1[23] MB, \d+ s left", lines[0])
+    assert probe.parse(result) == content and b"sending" not in result.stderr

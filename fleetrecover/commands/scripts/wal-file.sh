@@ -41,10 +41,13 @@ content() {
 much=$((end - skip))
 packs() {
   [ "$much" -gt 65536 ] && command -v gzip >/dev/null || return 1
-  [ "$much" -le 1048576 ] || [ "$(content 262144 | gzip -1 -c | wc -c)" -lt 131072 ]
+  [ "$much" -gt 1048576 ] || return 0
+  sample=$(tail -c +$((skip + much / 2)) "$f" 2>/dev/null | head -c 262144 | gzip -1 -c | wc -c)
+  [ "$sample" -lt 131072 ] && echo "sending $((much / 262144 * sample))" >&2
 }
 if packs; then
   content "$much" | gzip -1 -c && echo "$size $end gzip" >&2
 else
+  [ "$much" -le 1048576 ] || echo "sending $much" >&2
   content "$much" && echo "$size $end raw" >&2
 fi

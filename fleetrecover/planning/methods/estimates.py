@@ -1,6 +1,7 @@
-"""Estimate how long a reset and a reseed take.
+"""Estimate whether a reset or a reseed accepts writes sooner.
 
-The figures assume an ordinary disk and 1 Gbit/s between the hosts. The fixed times come from benchmarks/results/performance.md.
+The figures assume an ordinary disk and 1 Gbit/s between the hosts. They only rank the methods and are never shown: the real times
+depend on disks and processors that nothing has measured.
 """
 
 from __future__ import annotations
@@ -8,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from fleetrecover.cluster.members import quorum
-from fleetrecover.language import _
+from fleetrecover.language import _, formatted
 
 NETWORK = 110_000_000
 """Bytes per second between two hosts. After a reset, etcd sends one copy at a time."""
@@ -16,6 +17,8 @@ BULK = 16_000_000
 """From this many bytes on, it matters which way the data travels."""
 DISK = 300_000_000
 """Bytes per second for the copy on the survivor's disk, which both methods make."""
+REPLAY = 20_000
+"""WAL entries that etcd replays in a second. A reseed replays them once more than a reset."""
 RESEED_SECONDS = 4.0
 """Fixed seconds of a reseed."""
 RESET_SECONDS = 4.0
@@ -55,6 +58,7 @@ class TimeEstimates:
     log: int = 0
     direct: int = 0
     link: float = NETWORK
+    entries: int = 0  # since the last snapshot
 
     @property
     def _all(self) -> int:
@@ -69,7 +73,7 @@ class TimeEstimates:
         """Return the seconds until the survivor and that many other members have the data."""
         direct = min(copies, self.direct)
         sending = direct / NETWORK + (copies - direct) / min(self.link, NETWORK)
-        return RESEED_SECONDS + self._all * (1 / DISK + sending)
+        return RESEED_SECONDS + self.entries / REPLAY + self._all * (1 / DISK + sending)
 
     @property
     def reset(self) -> TimeEstimate:
@@ -94,15 +98,14 @@ class TimeEstimates:
         return self.reseed.writable - self.reset.writable > JOIN_STALL
 
     def told(self) -> str:
-        """Return the estimates as a note for the operator."""
-        reset, reseed, speed = self.reset, self.reseed, speed_text(self.link)
-        return _(
-            "{total:,.0f} MB at {speed}: a reset accepts writes after about {reset:.0f} s, a reseed after {reseed:.0f} s",
+        """Return what makes a reseed slow, as a note for the operator."""
+        note = _(
+            "with {total:,.0f} MB of database and WAL, a reset accepts writes sooner than a reseed",
             total=self._all / 1e6,
-            speed=speed,
-            reset=reset.writable,
-            reseed=reseed.writable,
         )
+        if self.relayed and self.link < NETWORK:
+            return formatted("{} ({})", note, speed_text(self.link))
+        return note
 
 
 def speed_text(speed: float) -> str:

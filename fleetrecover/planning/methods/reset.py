@@ -58,6 +58,8 @@ from fleetrecover.steps import (
     stage,
 )
 
+_LONG_REPLAY = 1000  # entries
+
 
 def refusals(ctx: PlanContext) -> list[Refused]:
     """Return why the cluster cannot be reset. Only the survivor matters: a host that cannot join is left out."""
@@ -218,11 +220,13 @@ def _isolated_reset(
         data=paths.at("booted"),
         wal=posixpath.join(paths.at("booted"), "member", "wal") if paths.wal else None,
         run=ctx.run,
-        # A member whose .snap file lists only itself campaigns at once, without waiting for an election timeout.
-        extra={"snapshot-count": "1"},
+        extra={"snapshot-count": str(_snapshot_count(log))},
     )
     revision = node.db.revision if node.db is not None else 0
     large = node.db is not None and node.db.size > WITH_VALUES  # a second boot and two listings would take seconds
+    lists_keys = not hashes_compacted(version_of(ctx.survey, node))
+    # The final verification may lack the permission to list every key.
+    comparable = not (lists_keys and node.db is not None and node.db.auth_enabled)
     return Quarantine(
         node.name,
         paths,
@@ -234,5 +238,19 @@ def _isolated_reset(
         log.last.term,
         ctx.bump,
         NOSPACE in alarms_of([node]),
-        bool(ctx.bump) and large and hashes_compacted(version_of(ctx.survey, node)),
+        bool(ctx.bump) and large and comparable,
+        lists_keys,
     )
+
+
+def _snapshot_count(log: Log) -> int:
+    """Return the --snapshot-count at which the isolated etcd writes a `.snap` file once it is past the end of the log.
+
+    The next start then replays nothing, and campaigns at once, because that file lists only one member. A count of 1
+    does that too, but flushes a snapshot for each megabyte of a long log.
+    """
+    starts = [record.index for record in log.snapshot_records if record.index <= log.last.index]
+    replayed = log.last.index - log.snapshot.index
+    if replayed < _LONG_REPLAY or max(starts, default=0) > log.snapshot.index:  # etcd may start from a later snapshot
+        return 1
+    return replayed

@@ -14,7 +14,7 @@ from fleetrecover.errors import Refused
 from fleetrecover.facts import RESEED, RESET
 from fleetrecover.language import _
 from fleetrecover.planning.context import PlanContext
-from fleetrecover.planning.methods.estimates import BULK, SMALL, TimeEstimates, speed_text
+from fleetrecover.planning.methods.estimates import BULK, SMALL, TimeEstimates
 from fleetrecover.planning.methods.reseed_preflight import (
     Refusal,
     ReseedSpec,
@@ -31,7 +31,7 @@ BASE_TRAFFIC = 2_000_000
 
 
 def choose_method(ctx: PlanContext, *, survivor_is_fixed: bool) -> Method:
-    """Return the method for recovering from `ctx.survivor`. Notes the time estimates if they may affect the choice."""
+    """Return the method for recovering from `ctx.survivor`. Adds a note if the size of the data affects the choice."""
     survivor = ctx.survivor_node
     reseed = specify_reseed(ctx.survey, ctx.options, survivor.name, ctx.bump)
     heirs = reseed.hosts if isinstance(reseed, ReseedSpec) else (survivor.name,)
@@ -42,6 +42,7 @@ def choose_method(ctx: PlanContext, *, survivor_is_fixed: bool) -> Method:
         log=wal_bytes_used(survivor.log) if survivor.log else 0,
         direct=min(routes, quorum(len(heirs)) - 1) if ctx.options.writable_first else routes,
         link=ctx.link.speed,
+        entries=survivor.log.last.index - survivor.log.snapshot.index if survivor.log and len(heirs) > 1 else 0,
     )
     if survivor.damage or survivor.pair is not None:
         method = salvage_method(ctx, reseed)
@@ -54,23 +55,20 @@ def choose_method(ctx: PlanContext, *, survivor_is_fixed: bool) -> Method:
             method = Method(
                 RESET, _("under the alarm NOSPACE, the history must be freed before the revision is raised")
             )
-        if estimates.large and not survivor_is_fixed:
+        if estimates.large and not survivor_is_fixed and not embedded_in:
             ctx.notes.append(estimates.told())
-    if data_size(survivor) >= BULK and not ctx.is_adopted(survivor):
-        ctx.notes.append(_traffic(estimates, method, bumps=bool(ctx.bump)))
+    relays = method.name == RESEED and estimates.relayed > 0
+    if relays and data_size(survivor) >= BULK and not ctx.is_adopted(survivor):
+        ctx.notes.append(_traffic(estimates, bumps=bool(ctx.bump)))
     return method
 
 
-def _traffic(estimates: TimeEstimates, method: Method, *, bumps: bool) -> str:
-    """Say how much data will cross the bastion's link: the survivor's new WAL, which is read back, and any relayed copies."""
-    if method.name == RESEED and bumps and estimates.hosts > 1:
+def _traffic(estimates: TimeEstimates, *, bumps: bool) -> str:
+    """Say how much data a reseed relays through the bastion."""
+    if bumps:
         estimates = replace(estimates, log=0)  # the bumped source needs none of the old WAL
-    crossing = BASE_TRAFFIC + estimates.log + (estimates.relayed if method.name == RESEED else 0)
-    return _(
-        "about {megabytes:,.0f} MB will pass through this machine ({speed})",
-        megabytes=crossing / 1e6,
-        speed=speed_text(estimates.link),
-    )
+    megabytes = (BASE_TRAFFIC + estimates.relayed) / 1e6
+    return _("{megabytes:,.0f} MB, before compression, will pass through this machine", megabytes=megabytes)
 
 
 def method_of(
@@ -114,16 +112,8 @@ def method_of(
     if wish.writable_first:
         return Method(RESEED, _("a quorum starts first, as requested with --writable-first"))
     if ways.large:
-        why = _(
-            "the survivor accepts writes after about {seconds:.0f} s, and the others join while it serves",
-            seconds=ways.reset.writable,
-        )
-        return Method(RESET, why)
-    why = _(
-        "all members accept writes after about {seconds:.0f} s, and keep their ids; for the runbook's method: --method reset",
-        seconds=ways.reseed.writable,
-    )
-    return Method(RESEED, why)
+        return Method(RESET, _("the survivor accepts writes first, and the others join while it serves"))
+    return Method(RESEED, _("all members start together and keep their ids; for the runbook's method: --method reset"))
 
 
 def _for_distribution(within: str, options: RecoverOptions, reseeding: ReseedSpec | Sequence[Refusal]) -> Method:

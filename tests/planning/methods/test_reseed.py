@@ -696,7 +696,7 @@ def test_one_image_is_one_version_whatever_its_tags_say() -> None:
 
 def test_how_long_each_way_takes_is_told_only_while_there_is_a_choice() -> None:
     def compared(survey: Survey) -> bool:
-        return any("a reseed after" in note for note in test_plan.made(survey).notes)
+        return any("sooner than a reseed" in note for note in test_plan.made(survey).notes)
 
     large = database(fleet(3, 2), size=2 * 10**9)
     for node in large.nodes:

@@ -50,23 +50,23 @@ def test_bulk_data_goes_from_host_to_host_on_any_link():
     assert plan_for(4000, Link(VPN)).method.name == "reset"
     plan = plan_for(4000, Link(VPN), method="reseed")
     assert (plan.method.name, direct(plan)) == ("reseed", ["n2", "n3"])
-    assert "about 2 MB will pass through this machine (20 Mbit/s)" in plan.notes
+    assert not any("through this machine" in note for note in plan.notes)
 
 
 def test_a_host_without_openssl_is_served_through_a_fast_link():
     plan = plan_for(100, Link(without_openssl=frozenset({"n3"})))
     assert (plan.method.name, direct(plan)) == ("reseed", ["n2"])
-    assert "about 102 MB will pass through this machine (1 Gbit/s)" in plan.notes
+    assert "102 MB, before compression, will pass through this machine" in plan.notes
 
 
 @pytest.mark.parametrize("lacking", ["n1", "n3"])
 def test_a_slow_link_that_cannot_be_avoided_means_a_reset(lacking):
     plan = plan_for(100, Link(VPN, frozenset({lacking})))
     assert plan.method.name == "reset"
-    assert "about 2 MB will pass through this machine (20 Mbit/s)" in plan.notes
+    assert not any("through this machine" in note for note in plan.notes)
 
 
 def test_a_member_that_follows_a_running_quorum_is_served_through_the_bastion():
     plan = plan_for(100, Link(), writable_first=True)
     assert direct(plan) == ["n2"]
-    assert "about 102 MB will pass through this machine (1 Gbit/s)" in plan.notes
+    assert "102 MB, before compression, will pass through this machine" in plan.notes

@@ -25,9 +25,14 @@ def test_a_quorum_is_writable_before_all_are_whole() -> None:
     assert ways.quorum_first.whole == ways.reseed.whole
 
 
-def test_the_operator_is_told_when_each_method_accepts_writes() -> None:
-    ways = TimeEstimates(1000 * MB, 3)
-    assert f"about {ways.reset.writable:.0f} s, a reseed after {ways.reseed.writable:.0f} s" in ways.told()
+def test_the_operator_is_told_only_what_was_measured() -> None:
+    note = "with 1,000 MB of database and WAL, a reset accepts writes sooner than a reseed"
+    assert TimeEstimates(1000 * MB, 3).told() == note
+    assert TimeEstimates(1000 * MB, 3, link=2_500_000).told() == f"{note} (20 Mbit/s)"
+
+
+def test_a_long_log_is_not_replayed_twice() -> None:
+    assert [TimeEstimates(10 * MB, 3, 30 * MB, entries=count).large for count in (5000, 60_000)] == [False, True]
 
 
 def test_a_log_is_only_sent_by_a_reseed() -> None:

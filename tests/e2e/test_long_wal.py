@@ -1,0 +1,45 @@
+"""A cluster with a long WAL is diagnosed and recovered without sending that WAL, and with one isolated boot."""
+
+from contextlib import closing
+from dataclasses import replace
+
+import pytest
+
+from benchmarks.recovery import linked, lose_most
+from fleetrecover.commands.probes import parse_proof
+from fleetrecover.inventory.loader import load_fleet
+from fleetrecover.remote import open_transport
+from fleetrecover.survey.verify import verify, whole_fleet
+
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
+
+
+@pytest.mark.parametrize("version", ["3.3.25", "3.4.23", "3.5.16"])
+def test_the_wal_stays_on_its_host_and_is_replayed_once(fleet, version):
+    lab, tool = fleet(3, version)
+    lab.client().fill("/bulk/", 4000, 10_000)
+    lab.client().compact()
+    with linked(lab, 0, 0) as (path, moved):
+        tool = replace(tool, inventory=path / "hosts.toml")
+        assert tool.run("diagnose").code == 0
+        assert moved() < 1_000_000
+        acknowledged, survivor = lose_most(lab, killed=True)
+        ran = tool.recover(lab.name, "--method", "reset")
+        assert moved() < 4_000_000
+    assert not lab.client().verify(acknowledged, survivor).missing
+    run = ran.document["run"]
+    events = lab.shell(survivor, "docker events --since 1 --until 0s --filter event=start")
+    assert events.count(f"name=etcd-quarantine-{run}") == 1
+
+    # The keys are compared with those of the isolated boot, also after clients have changed them.
+    lab.client().put("/bulk/later", "x")
+    proof = parse_proof(lab.shell(survivor, f"cat /var/lib/etcd.fleetrecover/{run}/proof.json"))
+    inventory = load_fleet(lab.inventory)
+
+    def compared(proof):
+        with closing(open_transport(inventory, inventory.hosts)) as transport:
+            _, found = verify(inventory, transport, lambda survey: replace(whole_fleet(survey), proof=proof))
+        return next(check for check in found.checks if check.name == "revision")
+
+    assert proof.bump and "matches the survivor's" in compared(proof).detail
+    assert not compared(replace(proof, hash=proof.hash + 1)).ok
