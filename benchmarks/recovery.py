@@ -301,7 +301,15 @@ def observe(lab: Lab, command: str, rtt: float, mbit: float) -> Taken:
         scene, begun = Scene(lab, "", path), time.monotonic()
         pool.submit(keep_writing, lab, begun, ended)
         try:
-            scene.run(sys.executable, "-m", "fleetrecover", command, "--inventory", str(path / "hosts.toml"))
+            scene.run(
+                sys.executable,
+                "-m",
+                "fleetrecover",
+                command,
+                "--inventory",
+                str(path / "hosts.toml"),
+                FLEETRECOVER_STATE=str(lab.directory / "state"),
+            )
             return Taken(0.0, time.monotonic() - begun, 0, memory=scene.memory, moved=moved())
         finally:
             ended.set()
@@ -317,6 +325,7 @@ def measure_healthy(
         save = [sys.executable, "-m", "fleetrecover", "snapshot", "save", "--inventory", str(lab.inventory)]
         Scene(lab, "", lab.directory).run(*save)  # `check` fails without a snapshot
         os.sync()
+        taken[f"first check of a snapshot, {cluster}"] = [observe(lab, "check", rtt, mbit)]
         for command in ("diagnose", "check"):
             taken[f"{command}, {cluster}"] = [observe(lab, command, rtt, mbit) for _ in range(rounds)]
 
@@ -383,6 +392,9 @@ def main() -> None:
     given = parser.parse_args()
     if (given.healthy or given.entries) and 0 in given.data:
         parser.error("--healthy and --entries need --data")
+    flags = [QUOTA]
+    if given.entries > 90_000:  # by default, etcd takes a snapshot after 100,000
+        flags.append(f"--snapshot-count={2 * given.entries}")
     documents = []
     lab_name = "bench" if given.store else f"bench{os.getpid()}"  # the name decides the hosts' addresses
     lab_host.DISK_BYTES = max(lab_host.DISK_BYTES, 8_000_000 * max(given.data))
@@ -390,7 +402,7 @@ def main() -> None:
         lab = Lab.up(lab_name, nodes=nodes, etcd=given.etcd[0])
         try:
             for version, rtt, data in product(given.etcd, given.rtt, given.data):
-                with tempfile.TemporaryDirectory(prefix="bench-", dir="/var/tmp") as store, etcd_flags(QUOTA):
+                with tempfile.TemporaryDirectory(prefix="bench-", dir="/var/tmp") as store, etcd_flags(*flags):
                     dataset = Dataset(data, given.store or Path(store), kill_all, given.torn, given.entries)
                     lose: Break = dataset if data else partial(small_outage, killed=given.killed)
                     if given.healthy:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import json
 import posixpath
 import shutil
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Protocol
@@ -35,7 +37,9 @@ from fleetrecover.snapshots.transfer import (
     with_content,
 )
 from fleetrecover.survey.reader import NodeReader, ReadCache
-from fleetrecover.util.files import read_bytes
+from fleetrecover.util.codec import Malformed, decode, encode
+from fleetrecover.util.files import read_bytes, write_private
+from fleetrecover.util.parsing import load_json
 from fleetrecover.util.signals import scratch
 
 COUNTED = 64 << 20
@@ -222,6 +226,30 @@ class ContentCache:
             if key not in self._seen:
                 self._seen[key] = read()
         return self._seen[key]
+
+    @classmethod
+    @contextmanager
+    def kept_in(cls, path: Path) -> Iterator[ContentCache]:
+        """Yield a cache that starts with the file `path`, and then store the intact snapshots that were asked for there.
+
+        A node hashes its file on every use, so later damage is still found. A cache that fails only costs a download.
+        """
+        stored: tuple[tuple[str, int, Content], ...] = ()
+        with suppress(OSError, FormatError, Malformed):
+            document = load_json(read_bytes(path, bounds.JSON), str(path))
+            stored = decode(document, tuple[tuple[str, int, Content], ...], path.name)
+        cache = cls({(digest, size): content for digest, size, content in stored})
+        yield cache
+        intact = []
+        for key in sorted(cache._busy):
+            content = cache._seen.get(key)
+            if isinstance(content, Content) and content.state is SnapshotState.WHOLE:
+                intact.append((*key, content))
+        if intact and tuple(intact) != stored:
+            with suppress(OSError, InputError):
+                for directory in (path.parent.parent, path.parent):  # `parents` would not make them private
+                    directory.mkdir(0o700, parents=True, exist_ok=True)
+                write_private(path, json.dumps(encode(tuple(intact))))
 
 
 @dataclass(frozen=True)
