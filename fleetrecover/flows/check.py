@@ -23,6 +23,7 @@ from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.language import _, joined
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning.conclusion import Conclusion
+from fleetrecover.records.journal import state_directory
 from fleetrecover.remote import look_at
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots import schedule
@@ -30,6 +31,7 @@ from fleetrecover.snapshots.advice import reachable
 from fleetrecover.snapshots.catalogue import S3, Catalogue, SnapshotState
 from fleetrecover.snapshots.listing import bucket_problem, list_snapshots
 from fleetrecover.snapshots.reach import history_reach
+from fleetrecover.snapshots.store import ContentCache
 from fleetrecover.survey.reader import NodeReader
 
 AT_ONCE = 8
@@ -83,7 +85,8 @@ def _snapshots(
 ) -> tuple[tuple[SnapshotSeen, ...], str, HistoryReach | None]:
     """Return each host's latest snapshot and schedule problem, why none could be listed, and the reach of the history."""
     try:
-        found = list_snapshots(fleet, transport, survey=survey, newest=NEWEST, losses=False)
+        with ContentCache.kept_in(state_directory() / fleet.cluster / "checked-snapshots-1.json") as contents:
+            found = list_snapshots(fleet, transport, survey=survey, newest=NEWEST, losses=False, contents=contents)
         late = {row.node: row.problem for row in schedule.status(fleet, transport) if row.status is not None}
     except FleetRecoverError as error:
         return (), error.message, None

@@ -49,19 +49,20 @@ def list_snapshots(
     only: str = "",
     inspects: bool = True,
     losses: bool = True,
+    contents: ContentCache | None = None,
 ) -> Catalogue:
     """List the snapshots of all nodes and the bucket. A place that fails is recorded in the catalogue's `problems`.
 
     With `survey`, other clusters' snapshots are marked, and with `losses` each row says what a restore would lose.
     `memory` is that survey's cache. With `newest`, only that many of each node's latest files are inspected. Of the
     bucket's, at most `downloads` are. `only` selects one file name on the nodes. Without `inspects`, no file
-    on the nodes is opened.
+    on the nodes is opened. A file that is in `contents` is not downloaded.
     """
-    reads, contents = memory or ReadCache(), ContentCache()
+    reads, known = memory or ReadCache(), contents or ContentCache()
 
     def of_host(host: Host) -> list[SnapshotCopy] | str:
         try:
-            store = HostStore(host, transport, fleet.etcd.snapshots, progress, reads, contents, only, inspects)
+            store = HostStore(host, transport, fleet.etcd.snapshots, progress, reads, known, only, inspects)
             return store.files(newest)
         except StoreError as error:
             return error.message
