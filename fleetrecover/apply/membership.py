@@ -282,7 +282,7 @@ def has_own_log(driver: Driver, step: s.Join, me: Member) -> bool:
 
 def promote(driver: Driver, step: s.Promote) -> str:
     """Promote a learner once it has caught up."""
-    me = driver.member_at(step.leader, step.peer_urls)
+    me = member_with(driver.known_members(step.leader), step.peer_urls)
     if me is None:
         raise CommandFailed(step.node, _("it is no longer in the member list"), exit_code=0)
     if not me.learner:

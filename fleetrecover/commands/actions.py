@@ -579,6 +579,7 @@ def release_hold(paths: RunPaths, token: str) -> Action:
             *busy.clear_stale(paths.keep_root, paths.hold),
             f"rm -rf -- {quote(paths.hold)}",
             f"rmdir {quote(paths.keep_root)} 2>/dev/null || true",
+            f"sync {quote(paths.keep_root)} 2>/dev/null || true",  # or a power cut would bring the lock back
         ],
     )
 

@@ -83,6 +83,8 @@ def repair_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     prepare = stage("prepare", _("Prepare {names}", names=", ".join(work.preparing)), list(work.preparing.values()))
     gone = {step.member_id for step in work.removing}
     voters = sum(member.id not in gone and _is_healthy(ctx, member) for member in voting(ctx.members))
+    # Learners are promoted before any member is added.
+    voters += sum(isinstance(step, Promote) for part in work.starting if part for step in part.steps)
     growing = [
         _rejoin_stage(ctx, node, contact) or join_stage(ctx, node, contact, member, voters=voters + added)
         for added, (node, member) in enumerate(work.growing)

@@ -12,9 +12,11 @@ from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, NodeFacts, Role
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.join import hand_over_learner, hand_over_stage, join_stage, prepare_joiner
-from fleetrecover.steps import Join, KeepData, Promote
-from tests.fakes.nodes import make_container
+from fleetrecover.steps import AddMember, Join, KeepData, Promote, StartOriginal
+from tests.fakes.nodes import FakeFleet, make_container
+from tests.fakes.recovery import planned
 from tests.planning.methods.test_reseed import changed, fleet
+from tests.planning.test_revision import run_until
 
 
 def joining(*containers: Container, seats: tuple[ClusterMember, ...] = ()) -> tuple[PlanContext, NodeFacts, NodeFacts]:
@@ -66,3 +68,13 @@ def test_a_container_with_the_force_flag_never_takes_over(forced: bool) -> None:
 def test_what_was_rebuilt_to_stay_is_not_settled_like_a_joiner(role: Role, left: bool) -> None:
     ctx, joiner, chief = joining(ours(role))
     assert (hand_over_stage(ctx, [(joiner, False)], chief) is None) is left
+
+
+def test_a_learner_that_is_promoted_first_counts_as_a_voter() -> None:
+    """On 3.5.16 each learner leaves a stale flag, and two of them block an upgrade."""
+    hosts, options = FakeFleet.broken(3, 2, version="3.5.16"), RecoverOptions(method="reset")
+    run_until(hosts, options, Join)
+    run_until(hosts, options, StartOriginal)
+    steps = planned(hosts, options)[1].steps
+    assert [step.node for step in steps if isinstance(step, Promote)] == ["n2"]
+    assert [(step.node, step.learner) for step in steps if isinstance(step, AddMember)] == [("n3", False)]
