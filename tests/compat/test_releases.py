@@ -83,6 +83,7 @@ def test_no_break_of_an_exported_name_is_accepted(release: str) -> None:
     assert [line for line in accepted(release, "python-other") if re.match(exported, line.split()[1])] == []
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("release", "case"),
     [

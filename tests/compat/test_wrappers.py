@@ -208,6 +208,7 @@ def test_an_applier_reads_the_proof_of_an_isolated_etcd(bench, applier):
     assert applier.proof(reader, ctl, reader.read(ctl.status()), 41) == proof
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("member", [(), (JOINER,)])
 def test_an_applier_waits_for_a_joiner_with_or_without_its_member(bench, applier, member):
     with pytest.raises(WaitTimeout, match="etcd-n2 to start"):

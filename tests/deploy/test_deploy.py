@@ -76,6 +76,7 @@ def called(words: list[str]) -> None:
     parsed([word for word in root.hoist(words) if word != "--json"])
 
 
+@pytest.mark.long
 def test_the_cronjob_is_what_kubernetes_takes() -> None:
     checker = pytest.importorskip("kubernetes_validate", reason="kubernetes-validate is not installed")
     job = yaml.safe_load((DEPLOY / "kubernetes-cronjob.yaml").read_text())
@@ -86,6 +87,7 @@ def test_the_cronjob_is_what_kubernetes_takes() -> None:
     assert {mount["name"] for mount in container["volumeMounts"]} == {volume["name"] for volume in pod["volumes"]}
 
 
+@pytest.mark.long
 def test_the_nomad_job_is_hcl_and_calls_what_there_is() -> None:
     hcl = pytest.importorskip("hcl2", reason="python-hcl2 is not installed")
     text = (DEPLOY / "fleetrecover.nomad.hcl").read_text()

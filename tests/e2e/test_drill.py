@@ -98,15 +98,16 @@ def test_a_drill_that_a_person_plays(tmp_path: Path) -> None:
 
 def fab(tool: Tool, *words: str) -> subprocess.CompletedProcess[str]:
     """Run a Fabric task."""
-    argv = [str(Path(sys.executable).parent / "fab"), *words]
+    argv = [str(Path(sys.executable).parent / "fab"), "--write-pyc", *words]
     return subprocess.run(
         argv, env=tool.environment, capture_output=True, text=True, cwd=ROOT, timeout=300, check=False
     )
 
 
-def test_step_by_step_with_fabric(fleet: Fleet) -> None:
+@pytest.mark.parametrize("nodes", [2, pytest.param(3, marks=pytest.mark.slow)])
+def test_step_by_step_with_fabric(fleet: Fleet, nodes: int) -> None:
     """Every step by hand, in order; a step that is not its turn is refused and changes nothing. `recover` does the rest."""
-    lab, tool = fleet(3)
+    lab, tool = fleet(nodes)
     acknowledged, _, others = lose_disks(lab)
     yes = ("--yes", lab.name)
     before = [state_of(lab, host.name) for host in lab.hosts]
@@ -117,12 +118,13 @@ def test_step_by_step_with_fabric(fleet: Fleet) -> None:
     assert "first run" in early.stderr
     first = others[0]
     order = [
-        ("fence",), ("keep-data",), ("reset",), ("start",),
+        ("keep-data",), ("reset",), ("start",),
         ("member-add", "--host", first), ("join", "--host", first), ("start", "--host", first), ("promote", "--host", first),
     ]  # fmt: skip
-    for task in order:
-        done = fab(tool, *task, *yes)
-        assert done.returncode == 0, f"{task}: {done.stderr}"
+    assert fab(tool, "fence", *yes).returncode == 0
+    for task in order:  # what fab runs, without its start-up; test_loss_window.py types the whole runbook
+        done = tool.run("step", *task, *yes)
+        assert done.code == 0, f"{task}: {done.err}"
     run = tool.recover(lab.name).document["run"]
     assert "Dry run" in fab(tool, "--dry", "undo", run, *yes).stderr
     assert fab(tool, "verify").returncode == 0

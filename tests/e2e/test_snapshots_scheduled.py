@@ -7,9 +7,24 @@ import pytest
 from tests.e2e.conftest import Fleet
 from tests.e2e.snapshots import DIRECTORY, saved, wait
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 
 
+def test_schedule_unschedule_and_prune_on_one_member(fleet: Fleet) -> None:
+    lab, tool = fleet(1)
+    directory = lab.host("etcd1").path(DIRECTORY)
+    assert tool.run("snapshot", "schedule", "--every", "3s", "--keep", "3").code == 0
+    wait(lambda: any(directory.glob("fleetrecover-r_*")), 90)
+    assert tool.run("snapshot", "unschedule").code == 0
+    assert not lab.host("etcd1").path("/opt/rke/fleetrecover/snapshot.sh").exists()
+    lab.client().put("/later", "1")
+    saved(tool, "latest")
+    pruned = tool.run("snapshot", "prune", "--keep", "1", "--by-hand", "--yes", lab.name)
+    assert pruned.code == 0, pruned.err
+    assert [path.name for path in directory.glob("[!.]*")] == ["latest.zip"]
+
+
+@pytest.mark.slow
 def test_prune(fleet: Fleet) -> None:
     """Only whole ones beyond the newest go, on every node; damaged and foreign files stay; without quorum nothing goes."""
     lab, tool = fleet(3)
@@ -43,6 +58,7 @@ def test_prune(fleet: Fleet) -> None:
     assert names() == [whole, whole | {"damaged.zip"}, whole | {"notes.txt"}]
 
 
+@pytest.mark.slow
 def test_the_schedule_through_a_loss_of_quorum(fleet: Fleet) -> None:
     """Every 3 s, keep 3: three are kept; without quorum nothing is removed; after it, it goes on by itself."""
     lab, tool = fleet(3)

@@ -46,6 +46,7 @@ def renamed_hosts(monkeypatch: pytest.MonkeyPatch, made: World, names: Mapping[i
     made.fleet = Fleet("world", tuple(at.values()))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("serves", [False, True])
 def test_a_run_is_finished_from_a_bastion_that_calls_the_hosts_otherwise(
     monkeypatch: pytest.MonkeyPatch, serves: bool
@@ -115,6 +116,7 @@ def test_a_run_is_not_gone_on_with_from_another_host_that_has_its_survivors_name
     assert leader is None, f"{again.code} {again.message}: {len(leader.disk.writes) if leader.disk else 0} of 30 writes"
 
 
+@pytest.mark.long
 def test_of_two_open_runs_the_younger_is_gone_on_with_though_another_bastions_clock_was_ahead(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -30,6 +30,7 @@ def in_place_on(name: str) -> Callable[[World, str], bool]:
     )
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("size", "lost"), [(2, ("n2",)), (3, ("n2", "n3")), (5, ("n3", "n4", "n5"))])
 def test_who_was_given_the_data_and_has_lost_it_again_is_not_waited_for(size: int, lost: tuple[str, ...]) -> None:
     """The survivor has its new data in place, in which the others vote; their machines are replaced before they

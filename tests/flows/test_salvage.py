@@ -15,6 +15,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
+from tempfile import mkdtemp
 
 import pytest
 
@@ -54,11 +55,14 @@ USUAL = "3.5.16"
 
 @pytest.fixture(scope="module")
 def pasts(tmp_path_factory):
+    directory = tmp_path_factory.mktemp("pasts")
+
     @cache
     def built(version, aged, tag, history):
-        return damage.live(version, tmp_path_factory.mktemp("past"), aged=aged, tag=tag, history=history)
+        return damage.live(version, Path(mkdtemp(dir=directory)), aged=aged, tag=tag, history=history)
 
-    return lambda version=USUAL, aged=True, tag="a", history="plain": built(version, aged, tag, history)
+    yield lambda version=USUAL, aged=True, tag="a", history="plain": built(version, aged, tag, history)
+    shutil.rmtree(directory)  # 450 MB, which pytest would keep if any other test failed
 
 
 @dataclass

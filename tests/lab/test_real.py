@@ -154,6 +154,7 @@ class TestBreaking:
         marks = {name: lab.host(name).path(f"/var/lib/etcd/{name}") for name in ("etcd1", "etcd2", "etcd3")}
         for mark in marks.values():
             mark.touch()
+        lab.flush()
         done("etcd3", "rebootstrap")
         assert not marks["etcd3"].exists()
         assert list(lab.host("etcd3").path("/var/lib/etcd/member/wal").glob("*.wal"))

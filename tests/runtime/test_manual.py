@@ -5,6 +5,8 @@ import inspect
 import re
 from pathlib import Path
 
+import pytest
+
 from fleetrecover.runtime import manual
 from tests.test_layers import MODULES, nodes_of
 
@@ -33,6 +35,7 @@ def test_a_lab_test_types_every_kind_of_command():
     assert kinds == set(typed_kinds())
 
 
+@pytest.mark.long
 def test_no_message_spells_a_command_that_changes_something():
     spelled = [
         f"{module}:{call.lineno}"
@@ -46,6 +49,7 @@ def test_no_message_spells_a_command_that_changes_something():
     assert spelled == []
 
 
+@pytest.mark.long
 def test_only_that_module_uses_a_runtimes_changing_commands():
     used = [
         f"{module}:{node.lineno}"

@@ -8,6 +8,7 @@ from tests.golden.test_golden import same
 from tests.worlds.decided import WORLDS, decided, kept
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", [*map(str, range(WORLDS))])
 def test_what_is_decided(seed: str) -> None:
     same(kept()[seed].rstrip(), decided(seed).rstrip(), f"world {seed}")
