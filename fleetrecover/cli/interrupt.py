@@ -18,7 +18,7 @@ READS = frozenset(
     | {"history"}
 )
 """Commands that change nothing."""
-ASKS = frozenset({"recover", "step", "undo", "clean", "restore", "undelete"})
+ASKS = frozenset({"recover", "step", "undo", "clean", "restore"})
 """Commands that make all of their changes through steps."""
 
 

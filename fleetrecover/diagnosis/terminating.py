@@ -95,7 +95,9 @@ def _blockers(history: KeyHistory, key: bytes, contents: list[bytes]) -> tuple[l
         return pods, [_("Stop these pods, by scaling their workload to 0.")]
     waits_for: list[str] = []
     steps: list[str] = []
-    for each in contents or [key]:
+    # Kubernetes may delete a namespace's pods first. The other objects then hold nothing up yet.
+    going = [each for each in contents if objects.is_terminating(history.value_at(each))]
+    for each in going or contents or [key]:
         name = name_of(each)
         meta = objects.metadata_or_empty(history.value_at(each))
         if name is None or not meta.finalizers:

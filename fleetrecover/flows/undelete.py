@@ -27,7 +27,7 @@ from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.commands.kubernetes import EncryptionKeys, encryption_keys
 from fleetrecover.diagnosis.advice import refuse_without_rights
 from fleetrecover.diagnosis.suggestions import Rerun
-from fleetrecover.errors import CheckFailed, Interrupted, Refused
+from fleetrecover.errors import CheckFailed, Refused
 from fleetrecover.facts import Survey
 from fleetrecover.flows.history import OpenHistory, history_reader
 from fleetrecover.flows.session import (
@@ -316,13 +316,6 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
 
     def work(self, seen: Observation[UndeletePlan], grip: RunHandle) -> UndeleteReport:
         command = str(self.options.command(seen.plan.revision))
-        try:
-            return self.write_and_check(seen, grip, command)
-        except KeyboardInterrupt:
-            hint = _("`{undelete}` finishes the run", undelete=command)
-            raise Interrupted(_("interrupted; a part of the objects may be back"), hint=hint) from None
-
-    def write_and_check(self, seen: Observation[UndeletePlan], grip: RunHandle, command: str) -> UndeleteReport:
         survey, plan, means = seen.survey, seen.plan, self.means
         report = replace(self.report(plan, "undeleted"), run=seen.run)
         driver = Driver(survey, means.transport, grip.token, grip.journal, means.events, means.sleep)

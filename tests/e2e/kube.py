@@ -21,7 +21,7 @@ KEPT = "secrets configmaps services deployments replicasets statefulsets control
 
 
 def until(holds, what):
-    wait_until(holds, what, workload.PATIENCE, 0.5)
+    wait_until(holds, what, 240, 0.5)
 
 
 def pods_of(name, **spec):

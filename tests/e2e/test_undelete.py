@@ -165,18 +165,21 @@ def test_the_printed_steps_save_a_terminating_claim_and_keep_both_volumes(fleet,
     kube.make("pods/shop/db", spec=mounts)
     kube.make("configmaps/shop/held", {"finalizers": ["lab.test/operator"]})
     kube.delete(claim, "namespaces/shop", wait=False)
-    until(lambda: "deletionTimestamp" in kube.get("configmaps/shop/held")["metadata"], "the namespace controller")
+    until(lambda: "deletionTimestamp" in kube.get("pods/shop/db")["metadata"], "the namespace controller")
 
     history = document(tool, "history")
     namespace, data = history["terminating"]
     assert data["waits_for"] == ["pods/shop/db"] and history["next"] is None
-    assert "finalizer lab.test/operator of configmaps/shop/held" in namespace["waits_for"]
+    assert "pods/shop/db" in namespace["waits_for"]
     refused = tool.run("undelete", "-n", "shop", "--yes", lab.name)
     assert refused.code == 20 and command_in(refused.err) == command_in(data["steps"][0])
-    for step in namespace["steps"]:
-        kube.type(command_in(step))
+    kube.type(command_in(namespace["steps"][0]))
     assert kube.get(f"persistentvolumes/{old}")["spec"]["persistentVolumeReclaimPolicy"] == "Retain"
     kube.type("kubectl delete -n shop pod db --force")  # in the kubelet's place
+    until(lambda: "deletionTimestamp" in kube.get("configmaps/shop/held")["metadata"], "the other objects to go")
+    namespace = document(tool, "history")["terminating"][0]
+    assert "finalizer lab.test/operator of configmaps/shop/held" in namespace["waits_for"]
+    kube.type(command_in(namespace["steps"][0]))
     until(lambda: not kube.get("namespaces/shop"), "the namespace to go")
 
     new = sync("generated")
