@@ -21,6 +21,7 @@ from fleetrecover.commands.inspect import inspected
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import join, quote, synced
 from fleetrecover.errors import FormatError
+from fleetrecover.etcd.wrappers import EtcdProcess
 from fleetrecover.facts import RUN_LABEL
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
@@ -144,6 +145,33 @@ def container_logs(cli: str, name: str, lines: int = 15) -> Probe[str]:
     """Read the last lines of a container's log."""
     script = f"{quote(cli)} logs --tail {lines} {quote(name)} 2>&1\n"
     return Probe(Command("container-logs", script, timeout=limits.PEEK, ok_codes=LOOKED), lambda r: r.text)
+
+
+def etcd_process(container_id: str) -> Probe[EtcdProcess | None]:
+    """Read how a container's etcd was started; None if it does not run, or the login user may not look."""
+    script = f"""for p in $(pgrep -x etcd 2>/dev/null); do
+  grep -qsF {quote(container_id)} "/proc/$p/cgroup" || continue
+  readlink "/proc/$p/cwd" || continue
+  tr '\\n\\0' ' \\n' <"/proc/$p/cmdline" | sed 's/^/argument /'
+  tr '\\n\\0' ' \\n' <"/proc/$p/environ" | sed -n '/^[^=]*PASSWORD/d; s/^ETCD_/variable &/p'
+  break
+done
+true
+"""
+
+    def parse(result: Result) -> EtcdProcess | None:
+        directory, *lines = result.text.split("\n")
+        argv, environment = [], {}
+        for line in lines:
+            kind, __, text = line.partition(" ")
+            if kind == "argument":
+                argv.append(text)
+            elif kind == "variable":
+                name, __, value = text.partition("=")
+                environment[name] = value
+        return EtcdProcess(tuple(argv), environment, directory) if argv else None
+
+    return Probe(Command("etcd-process", script, timeout=limits.PEEK), parse)
 
 
 _FULL_ID = re.compile("[0-9a-f]{64}")

@@ -22,7 +22,7 @@ from urllib.parse import urlsplit
 from fleetrecover._compat import old_arguments
 from fleetrecover.errors import Unsupported
 from fleetrecover.etcd.config_file import flags_of
-from fleetrecover.etcd.wrappers import SHELLS, unwrap
+from fleetrecover.etcd.wrappers import SHELLS, script_defaults, unwrap
 from fleetrecover.language import _
 from fleetrecover.util.text import clean_path, words
 
@@ -164,13 +164,14 @@ def variable(flag: str) -> str:
     return "ETCD_" + flag.upper().replace("-", "_")
 
 
+DEFAULT_PEER_URL = "http://localhost:2380"
 _DEFAULTS: Mapping[str, str] = {
     "name": "default",
     "data-dir": "",
     "wal-dir": "",
     "listen-client-urls": "http://localhost:2379",
-    "listen-peer-urls": "http://localhost:2380",
-    "advertise-client-urls": "",
+    "listen-peer-urls": DEFAULT_PEER_URL,
+    "advertise-client-urls": "http://localhost:2379",
     "initial-advertise-peer-urls": "",
     "initial-cluster": "",
     "initial-cluster-state": "new",
@@ -249,13 +250,16 @@ class EtcdConfig:
         return cls._of_given(started, given)
 
     @classmethod
-    def read(cls, started: Started, file: str | None = None) -> EtcdConfig:
+    def read(cls, started: Started, file: str | None = None, process: Started | None = None) -> EtcdConfig:
         """Parse a command for reading only. `file` is the text of its `--config-file`, if that could be read.
 
+        `process` is the running etcd that a wrapper has started, whose settings are the real ones.
         Raises Unsupported if the command cannot be understood, or if it names a config file and `file` is None.
         """
         given, opaque = _given(started)
         scripted = bool(opaque) and started.argv[0].rpartition("/")[2] not in SHELLS
+        if process is not None:
+            given = settings(process)
         path = given.get("config-file")
         if path:
             if file is None:
@@ -266,7 +270,10 @@ class EtcdConfig:
                     )
                 )
             given, opaque = flags_of(file, path), opaque or f"--config-file={path}"
-        return replace(cls._of_given(started, given), opaque=opaque, scripted=scripted)
+        config = cls._of_given(started, given)
+        if process is not None:  # a script may have changed the working directory
+            config = replace(cls._of_given(process, given), flags=config.flags)
+        return replace(config, opaque=opaque, scripted=scripted)
 
     @classmethod
     def _of_given(cls, started: Started, given: Mapping[str, str]) -> EtcdConfig:
@@ -277,6 +284,14 @@ class EtcdConfig:
             return tuple(url.strip() for url in get(name).split(",") if url.strip())
 
         name = get("name")
+        # With other listen URLs, etcd's default can be the address of the host's default route, which is not known here.
+        peer_urls = urls("initial-advertise-peer-urls")
+        if not peer_urls and get("listen-peer-urls") in (DEFAULT_PEER_URL, "http://127.0.0.1:2380"):
+            peer_urls = (DEFAULT_PEER_URL,)
+        initial_cluster = parse_cluster(get("initial-cluster"))
+        discovery = get("discovery") or get("discovery-srv") or get("discovery-token")
+        if peer_urls and not initial_cluster and not discovery:
+            initial_cluster = {name: peer_urls}
         workdir = started.directory
         return cls(
             name=name,
@@ -285,8 +300,8 @@ class EtcdConfig:
             listen_client_urls=urls("listen-client-urls"),
             listen_peer_urls=urls("listen-peer-urls"),
             advertise_client_urls=urls("advertise-client-urls"),
-            advertise_peer_urls=urls("initial-advertise-peer-urls"),
-            initial_cluster=parse_cluster(get("initial-cluster")),
+            advertise_peer_urls=peer_urls,
+            initial_cluster=initial_cluster,
             state=get("initial-cluster-state"),
             token=get("initial-cluster-token"),
             force_new_cluster=is_true(given.get("force-new-cluster")),
@@ -303,7 +318,7 @@ class EtcdConfig:
             unsafe_no_fsync=is_true(given.get("unsafe-no-fsync")),
             auto_tls=is_true(given.get("auto-tls")),
             peer_auto_tls=is_true(given.get("peer-auto-tls")),
-            discovery=get("discovery") or get("discovery-srv") or get("discovery-token"),
+            discovery=discovery,
             quota_backend_bytes=_integer("quota-backend-bytes", get("quota-backend-bytes")),
             given=given,
             flags=tuple(flag for flag in given if variable(flag) not in started.environment),
@@ -351,7 +366,7 @@ def _given(started: Started) -> tuple[dict[str, str], str]:
         if wrapped is None:
             raise
         flags = tuple(_flags(wrapped.argv[1:])) if wrapped.argv else ()
-        return _with_variables(started, EtcdCommand((), flags)), wrapped.by
+        return script_defaults(started.argv) | _with_variables(started, EtcdCommand((), flags)), wrapped.by
 
 
 def _with_variables(started: Started, command: EtcdCommand) -> dict[str, str]:

@@ -3,7 +3,7 @@
 - `sh -c 'exec etcd --name $NODE …'`: the script's last command, if it has only plain words and the container's
   variables.
 - An image's own script (`kolla_start`, `entrypoint.sh etcd …`, `run.sh`): the script is not analyzed. The settings are
-  the container's `ETCD_…` variables and the flags after the word `etcd`.
+  the container's `ETCD_…` variables and the flags after the word `etcd`, or those of the etcd process while it runs.
 """
 
 from __future__ import annotations
@@ -25,6 +25,27 @@ class Wrapped:
 
     by: str
     argv: tuple[str, ...] | None
+
+
+@dataclass(frozen=True)
+class EtcdProcess:
+    """A running etcd: its arguments, its `ETCD_` variables and its working directory."""
+
+    argv: tuple[str, ...]
+    environment: Mapping[str, str]
+    directory: str
+    flags_alone: bool = False
+
+
+def script_defaults(argv: Sequence[str]) -> dict[str, str]:
+    """Return the settings that a known image's script gives etcd by default (Bitnami: scripts/etcd-env.sh)."""
+    if not argv[0].startswith("/opt/bitnami/"):
+        return {}
+    return {
+        "data-dir": "/bitnami/etcd/data",
+        "listen-client-urls": "http://0.0.0.0:2379",
+        "advertise-client-urls": "http://127.0.0.1:2379",
+    }
 
 
 def unwrap(argv: Sequence[str], environment: Mapping[str, str]) -> Wrapped | None:

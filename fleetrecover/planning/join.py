@@ -230,7 +230,7 @@ def hand_over_learner(ctx: PlanContext, node: NodeFacts, *, joins: bool) -> Step
 def member_identity(ctx: PlanContext, node: NodeFacts, spec: Definition) -> tuple[str, tuple[str, ...]]:
     """Return the member name and peer URLs of a definition. Raises Unsupported if it has none."""
     config = ctx.runtime(node).config(spec)
-    if not config.advertise_peer_urls:
+    if not config.given.get("initial-advertise-peer-urls"):  # no other member could reach it at etcd's default
         raise Unsupported(
             _(
                 "{node}: cannot add the member, because its etcd command lacks --name or --initial-advertise-peer-urls",

@@ -115,7 +115,8 @@ def initial_cluster(
     found: dict[str, tuple[str, ...]] = {}
     for node in targets:
         config = ctx.runtime(node).config(member_definition(ctx, job, node)[0])
-        if not config.advertise_peer_urls:
+        # No other member could reach it at etcd's default.
+        if not config.advertise_peer_urls or (len(targets) > 1 and "initial-advertise-peer-urls" not in config.given):
             raise Unsupported(
                 _("{node}: its etcd command lacks --name or --initial-advertise-peer-urls", node=node.name)
             )

@@ -14,6 +14,7 @@ from fleetrecover.docker.spec import ContainerSpec, container_spec, host_path
 from fleetrecover.errors import FleetRecoverError, FormatError
 from fleetrecover.etcd.config import EtcdConfig, client_endpoint, config_file, etcdctl_tls
 from fleetrecover.etcd.config_file import MOST_BYTES
+from fleetrecover.etcd.wrappers import EtcdProcess
 from fleetrecover.facts import Container
 from fleetrecover.language import _
 from fleetrecover.runtime.base import Read
@@ -56,10 +57,13 @@ def containers_in(cli: str, found: Sequence[Mapping[str, Any]], read: Read) -> t
 
 
 def _with_file(doc: Mapping[str, Any], image: Mapping[str, Any] | None, read: Read) -> Container:
-    """Return a container's facts, including its `--config-file` if that is on the host."""
-    found = container_facts(doc, image)
+    """Return a container's facts, with the etcd that its script has started, and a `--config-file` that is on the host."""
+    found, process = container_facts(doc, image), None
+    if found.state == "running" and found.config is not None and found.config.scripted:
+        process = read(containers.etcd_process(found.id))
+        found = container_facts(doc, image, process=process)
     spec = None if found.spec is None else container_spec(found.spec)
-    path = config_file(spec) if spec is not None else ""
+    path = config_file(process or spec) if spec is not None else ""
     outside = host_path(spec, path) if spec is not None and path else None
     if outside is None:
         return found
@@ -67,18 +71,22 @@ def _with_file(doc: Mapping[str, Any], image: Mapping[str, Any] | None, read: Re
         text = read(probes.file_bytes(outside, MOST_BYTES + 1))
     except FormatError:
         return found  # its `spec_problem` already reports the unread file
-    return container_facts(doc, image, text.decode("utf-8", "replace"))
+    return container_facts(doc, image, text.decode("utf-8", "replace"), process)
 
 
-def container_facts(doc: Mapping[str, Any], image: Mapping[str, Any] | None, file: str | None = None) -> Container:
+def container_facts(
+    doc: Mapping[str, Any], image: Mapping[str, Any] | None, file: str | None = None, process: EtcdProcess | None = None
+) -> Container:
     """Convert a container's inspect document, and its image's if available, into facts. Raises FormatError.
 
-    `file` is the text of etcd's `--config-file`.
+    `file` is the text of etcd's `--config-file`, and `process` the etcd that the container's script has started.
     """
-    return understood("inspect", lambda: _container_facts(doc, image, file))
+    return understood("inspect", lambda: _container_facts(doc, image, file, process))
 
 
-def _container_facts(doc: Mapping[str, Any], image: Mapping[str, Any] | None, file: str | None) -> Container:
+def _container_facts(
+    doc: Mapping[str, Any], image: Mapping[str, Any] | None, file: str | None, process: EtcdProcess | None
+) -> Container:
     spec: ContainerSpec | None = None
     problem = None
     try:
@@ -88,7 +96,7 @@ def _container_facts(doc: Mapping[str, Any], image: Mapping[str, Any] | None, fi
     config: EtcdConfig | None = None
     endpoint, tls = "", tuple[str, ...]()
     if spec is not None:
-        config, problem = _config(spec, file)
+        config, problem = _config(spec, file, process)
     if spec is not None and config is not None:
         try:
             endpoint, tls = client_endpoint(config), tls_files(spec, config)
@@ -147,15 +155,17 @@ def defined_by(found: Container, spec: ContainerSpec) -> Container:
     )
 
 
-def _config(spec: ContainerSpec, file: str | None) -> tuple[EtcdConfig | None, str | None]:
+def _config(spec: ContainerSpec, file: str | None, process: EtcdProcess | None) -> tuple[EtcdConfig | None, str | None]:
     """Return etcd's settings as far as they are known, and the reason if its command must not be rewritten."""
     try:
         return EtcdConfig.of(spec), None
     except FleetRecoverError as error:
         problem = error.message
     try:
-        return EtcdConfig.read(spec, file), problem
+        return EtcdConfig.read(spec, file, process), problem
     except FleetRecoverError as error:
+        if process is not None:  # the container's own settings still show that a script starts etcd
+            return _config(spec, None, None)
         return None, problem if file is None else error.message
 
 

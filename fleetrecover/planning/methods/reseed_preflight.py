@@ -380,7 +380,7 @@ def _definition(survey: Survey, node: NodeFacts, member: ClusterMember, survivor
             spec_problem=own.spec_problem or _("its command is not known"),
         )
         yield Refusal(node.name, "opaque", text)
-    elif not _endpoints(own.peer_urls) & _endpoints(member.peer_urls):
+    elif own.peer_urls and not _endpoints(own.peer_urls) & _endpoints(member.peer_urls):
         text = _(
             "{node}: {own} advertises {own_peer_urls}, but its member is registered at {member_peer_urls}",
             node=node.name,
