@@ -526,6 +526,7 @@ class Certificate:
     faults: tuple[FileFault, ...] = ()
     hidden: bool = False  # the login user may not read the file, so the other fields are unknown
     ca_ended: str = ""  # when the issuing CA expired; empty if it has not
+    authorities: tuple[str, ...] = ()  # a short digest of the public key of each CA in the file `ca`
 
 
 @dataclass(frozen=True)
@@ -581,6 +582,31 @@ class Supervisor:
     def to_run(self) -> bool:
         """Whether it was active before any run blocked it, and so must be started again afterwards."""
         return self.was_active if self.held_by else self.active
+
+
+@dataclass(frozen=True)
+class Launcher:
+    """The systemd unit of the kubelet or container engine that has to start etcd, and its own last error.
+
+    `state` is "running", "stopped", "masked" or "failing".
+    """
+
+    unit: str
+    state: str
+    error: str = ""
+
+    @property
+    def is_broken(self) -> bool:
+        """Whether starting the unit would not be enough."""
+        return self.state in ("masked", "failing")
+
+
+class PodSetup(StrEnum):
+    """How a kubelet runs an etcd. Only a static pod on containerd or CRI-O can be recovered."""
+
+    STATIC_POD = "static-pod"
+    UNSUPPORTED_ENGINE = "unsupported-engine"
+    STATEFUL_SET = "statefulset"
 
 
 @dataclass(frozen=True)
@@ -643,7 +669,13 @@ class NodeFacts:
     raw_inspect: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)
     last_error: str = field(default="", kw_only=True)  # the fatal error with which its etcd has exited
     lost_addresses: tuple[str, ...] = field(default=(), kw_only=True)  # etcd listens on them; the host lacks them
+    listen_addresses: tuple[str, ...] = field(default=(), kw_only=True)  # etcd listens on them; the host has them
     other_data: tuple[KeptData, ...] = field(default=(), kw_only=True)  # databases ahead of its etcd, by file
+    launcher: Launcher | None = field(default=None, kw_only=True)  # read only if it may be why etcd is down
+    pod_setup: PodSetup | None = field(default=None, kw_only=True)  # read only if the runtime shows no running etcd
+    runs_with_old_ca: bool = field(default=False, kw_only=True)  # its etcd is unhealthy, and older than its CA file
+    kubeadm_certificates: tuple[Certificate, ...] = field(default=(), kw_only=True)  # only those that have expired
+    outdated_dependents: tuple[str, ...] = field(default=(), kw_only=True)  # started before a certificate's renewal
     api_server: bool = False  # a kube-apiserver runs on the host, or has a manifest there
     etcd_user: str = ""  # whom etcd takes this node's etcdctl for; read only if authentication needs it
     check: DataCheck | None = None

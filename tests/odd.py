@@ -15,6 +15,7 @@ from typing import Any
 from fleetrecover.commands import (
     activity,
     bump,
+    causes,
     containers,
     distributions,
     etcdctl,
@@ -158,6 +159,7 @@ def every_probe() -> Iterator[tuple[str, Probe[Any]]]:
         probes,
         containers,
         evidence,
+        causes,
         supervisors,
         login_shell,
         restore,

@@ -18,6 +18,7 @@ RECOVER: Handlers = {
     s.StartNew: start.start_new,
     s.Reopen: start.reopen,
     s.AwaitQuorum: start.await_quorum,
+    s.AwaitApiServer: start.await_api_server,
     s.EnsureImage: ensure_image,
     s.CheckFiles: check_files,
     s.StartNeighbours: start.start_dependents,

@@ -5,14 +5,23 @@ from __future__ import annotations
 from fleetrecover import limits
 from fleetrecover import steps as s
 from fleetrecover.apply.driver import Driver
-from fleetrecover.apply.instances import describe_instance, describe_member, is_ours, launch, link_wal_dir, remove_ours
+from fleetrecover.apply.instances import (
+    describe_instance,
+    describe_member,
+    is_ours,
+    launch,
+    link_wal_dir,
+    remove_ours,
+    ssh_command,
+)
 from fleetrecover.apply.waiting import call_election, first_healthy, has_failed, wait, wait_healthy
 from fleetrecover.cluster.members import quorum
 from fleetrecover.commands import units
+from fleetrecover.commands.kubernetes import ApiServer, api_server
 from fleetrecover.commands.restore import restore_state
 from fleetrecover.errors import CommandFailed
 from fleetrecover.language import _, formatted, joined
-from fleetrecover.remote import WaitTimeout
+from fleetrecover.remote import WaitTimeout, wait_until
 
 
 def release_unit(driver: Driver, step: s.ReleaseUnit) -> str:
@@ -141,6 +150,30 @@ def start_dependents(driver: Driver, step: s.StartNeighbours) -> str:
             exit_code=1,
         )
     return _("{names} running", names=", ".join(names))
+
+
+def await_api_server(driver: Driver, step: s.AwaitApiServer) -> str:
+    """Wait until the host's API server is ready, or is found to be one that cannot be queried."""
+    last_down = driver.clock()
+
+    def responding() -> ApiServer | None:
+        nonlocal last_down
+        server = driver.read(step.node, api_server())
+        if server.ready is False:
+            last_down = driver.clock()
+        # A starting API server also turns queries away for a moment, which looks like one that cannot be queried.
+        return server if server.ready or driver.clock() - last_down >= limits.SOON else None
+
+    server = wait_until(
+        responding,
+        what=_("the API server to be ready"),
+        timeout=limits.SERVER,
+        host=step.node,
+        logs=ssh_command(driver, step.node, "tail -n 20 /var/log/pods/kube-system_kube-apiserver*/*/*.log"),
+        sleep=driver.sleep,
+        clock=driver.clock,
+    )
+    return server.reason or _("API server ready")
 
 
 def let_go(applier: Driver, held: s.Stage) -> None:

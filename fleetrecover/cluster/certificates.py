@@ -37,7 +37,7 @@ def read_certificate(found: CertificateBytes, now: datetime) -> Certificate:
             return _unread(found, _("holds no certificate in PEM"), faults)
         return _unread(found, _("the file is not there, or cannot be read"), faults)
     try:
-        cert, unchanged = _load(found.cert)[0]
+        (cert, unchanged), *intermediates = _load(found.cert)
         names = _names(cert)
         public = cert.public_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
     except (ValueError, UnsupportedAlgorithm) as error:
@@ -45,6 +45,9 @@ def read_certificate(found: CertificateBytes, now: datetime) -> Certificate:
     common = cert.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
     digest = hashlib.sha256(public).hexdigest()
     issuers = _issuers(cert, found.ca) if found.ca and unchanged else None
+    for intermediate, __ in intermediates:
+        if issuers == ():
+            issuers = _issuers(intermediate, found.ca)
     return Certificate(
         path=path,
         subject=str(common[0].value) if common else cert.subject.rfc4514_string(),
@@ -58,7 +61,18 @@ def read_certificate(found: CertificateBytes, now: datetime) -> Certificate:
         key=found.files.key,
         ca=found.files.ca,
         faults=faults,
+        authorities=_authorities(found.ca),
     )
+
+
+def _authorities(bundle: bytes) -> tuple[str, ...]:
+    """Identify the CAs of a file by their keys: different CAs often have one name, and a renewed CA keeps its key."""
+    try:
+        keys = [authority.public_key() for authority, __ in _load(bundle)]
+    except (ValueError, UnsupportedAlgorithm):
+        return ()
+    encoded = {key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo) for key in keys}
+    return tuple(sorted(hashlib.sha256(each).hexdigest()[:8] for each in encoded))
 
 
 def _load(pem: bytes) -> list[tuple[x509.Certificate, bool]]:

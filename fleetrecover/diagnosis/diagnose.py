@@ -143,6 +143,11 @@ def _declaring(finding: Finding, dead: tuple[str, ...]) -> Finding:
 def _judge(survey: Survey, wish: RecoverOptions) -> Diagnosis:
     run = find_open_run(survey)
     found = [*node_findings(survey, wish), *(finding for rule in RULES for finding in rule(survey))]
+    unsupported = next(instances.unsupported_findings(survey), None)
+    if unsupported is not None and not survey.healthy:
+        # The advice for a missing runtime or instance would create a second etcd beside the kubelet's.
+        void = (instances.RUNTIME_DOWN.code, instances.NO_INSTANCE.code, instances.CRASH_LOOP.code)
+        return blocked(unsupported, (), None, [each for each in found if each.code not in void], run)
     # A machine that is listed twice would be counted twice towards every quorum below.
     twice = same_machine(survey)
     if twice:

@@ -35,6 +35,7 @@ class Finding:
     advice: str = ""
     waits: bool = False
     sides: tuple[tuple[str, ...], ...] = field(default=(), compare=False, repr=False)
+    headline: bool = field(default=False, compare=False, repr=False, kw_only=True)  # see `FindingType.headline`
 
 
 Rule = Callable[[Survey], Iterable[Finding]]
@@ -67,6 +68,8 @@ class FindingType:
     """Whether `recover` fixes it only as part of other work, so that the advice is void when `recover` would not run."""
     waits: bool = field(default=False, kw_only=True)
     """See `Finding.waits`."""
+    headline: bool = field(default=False, kw_only=True)
+    """Whether it is the cause of the outage if it blocks the recovery, and so is shown beside the verdict."""
     primary: bool = field(default=True, kw_only=True, repr=False)
     """False for a variant, which does not register its code."""
 
@@ -111,7 +114,7 @@ class FindingType:
             message = ngettext(self.message, self.message.plural, number, **fields)
         else:
             message = Message(self.message, **fields)
-        return Finding(severity or self.severity, node, self.code, message, advice, self.waits)
+        return Finding(severity or self.severity, node, self.code, message, advice, self.waits, headline=self.headline)
 
 
 def type_of(code: str) -> FindingType:

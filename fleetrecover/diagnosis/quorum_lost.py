@@ -26,12 +26,15 @@ from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, forbi
 from fleetrecover.diagnosis.result import Diagnosis, Verdict, blocked
 from fleetrecover.diagnosis.rules.certificates import expired_quorum_finding
 from fleetrecover.diagnosis.rules.damage import explained_by_damage
+from fleetrecover.diagnosis.rules.elections import EXITS as EXITS  # noqa: PLC0414 - released under this module
+from fleetrecover.diagnosis.rules.elections import failed_start_finding, separation_finding, why_not_started
 from fleetrecover.diagnosis.rules.histories import DIVERGED, two_histories
 from fleetrecover.diagnosis.rules.hosts import obstacle
-from fleetrecover.diagnosis.rules.instances import CRASH_LOOP
+from fleetrecover.diagnosis.rules.instances import CRASH_LOOP, runtime_finding
 from fleetrecover.diagnosis.rules.members import leader_finding, misplaced_finding
 from fleetrecover.diagnosis.rules.reachability import (
     NO_SURVIVOR,
+    UNACCOUNTED,
     unaccounted_finding,
     unreachable_survivor_finding,
     unresponsive_finding,
@@ -50,7 +53,7 @@ from fleetrecover.diagnosis.rules.runs import restore_open, run_finding
 from fleetrecover.diagnosis.rules.versions import recheck_for_survivor
 from fleetrecover.diagnosis.suggestions import suggest
 from fleetrecover.facts import IN_CONTAINER, RESEED, NodeFacts, Survey
-from fleetrecover.language import N_, _, counted, joined, ngettext
+from fleetrecover.language import N_, _, joined, ngettext
 from fleetrecover.survivor.accounting import accountable, running_voters, unaccounted, unqueried_quorum
 from fleetrecover.survivor.candidates import Candidate
 from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
@@ -93,22 +96,33 @@ def without_quorum(survey: Survey, wish: RecoverOptions, found: list[Finding], r
     chosen = choice if isinstance(choice, Choice) else None
     found += [misplaced_finding(survey, one) for one in misplaced(survey, known)]
     if away:  # an unreachable voter may be serving on the other side of a partition
-        return blocked(
-            unaccounted_finding(survey, away, accountable(survey, wish, known), dead=wish.dead),
-            known,
-            chosen,
-            found,
-            run,
-        )
+        return blocked(_away_finding(survey, wish, known, away), known, chosen, found, run)
     apart = _histories_finding(survey, choice, mute)
     if apart is not None:  # only the operator may choose between diverged logs
         return blocked(apart, known, chosen, found, run)
-    if mute:  # running members that could not be queried may be a working quorum
+    ready: tuple[str, ...] = ()
+    if chosen is not None and wish.survivor is None:
+        ready = startable(survey, wish, known, frozenset(each.host for each in chosen.aside))
+    separated = separation_finding(survey, known, ready)
+    if separated is not None:
+        waiting = blocked(separated, known, chosen, found, run)
+        return waiting if mute else replace(waiting, verdict=Verdict.QUORUM_LOST)
+    # Running members that could not be queried may be a working quorum. Only a restart on their own data is safe then.
+    restarts = all(name in ready and survey.node(name).runs_with_old_ca for name in mute)
+    if mute and not (restarts and can_elect(survey, known, ready)):
         return blocked(unresponsive_finding(survey, mute), known, chosen, found, run)
     if isinstance(choice, NoChoice):
         other = choose(survey, replace(wish, survivor=None), candidates, known, anew) if wish.survivor else None
         return _with_nobody(survey, wish, known, choice, other, found, run)
     return _with_choice(survey, wish, known, choice, found, run)
+
+
+def _away_finding(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterMember], away: Sequence[str]) -> Finding:
+    """Return the finding for voters that cannot be stopped. If only their container engines are down, that is the cause."""
+    without_engine = [node for node in survey.nodes if node.name in away and node.reachable and not node.accessible]
+    if len(without_engine) == len(away):
+        return replace(runtime_finding(survey, without_engine[0]), code=UNACCOUNTED.code)
+    return unaccounted_finding(survey, away, accountable(survey, wish, known), dead=wish.dead)
 
 
 def _choose_able(
@@ -187,21 +201,19 @@ def _with_choice(
     voters = voting(known)
     remedy = Remedy.RESET
     why = _why_lost(len(voters), run)
+    moved = [each.host for each in misplaced(survey, known) if each.host in ready]
+    if moved and len(ready) >= quorum(len(voters)):
+        why = _("the cluster knows {hosts} by an old peer address", hosts=", ".join(moved))
     if wish.survivor is None and can_elect(survey, known, ready):
         remedy = Remedy.START
-        why = ngettext(
-            "{count} of {voters} has intact data and can simply be started: {ready}",
-            "{count} of {voters} have intact data and can simply be started: {ready}",
-            len(ready),
-            count=len(ready),
-            voters=counted(len(voters), "voter"),
-            ready=", ".join(ready),
-        )
-        failing = [node for node in map(survey.node, ready) if node.last_error]
-        if failing and not can_elect(survey, known, [name for name in ready if not survey.node(name).last_error]):
+        failures = {name: failed_start_finding(survey, survey.node(name)) for name in ready}
+        able = [name for name in ready if failures[name] is None]
+        if can_elect(survey, known, able):
+            why = why_not_started(survey, known, able)
+        else:
             # The log cannot show whether the cause was fixed since, so a start is still allowed.
-            exits = [EXITS.on(node.name, error=node.last_error) for node in failing]
-            told = {(CRASH_LOOP.code, node.name) for node in failing}
+            exits = list(filter(None, failures.values()))
+            told = {(CRASH_LOOP.code, each.node) for each in exits}
             found, why = [*exits, *(each for each in found if (each.code, each.node) not in told)], exits[0].message
     # A new member gets the WAL, so it would never get writes that are only in the survivor's database.
     lacking = unlogged_finding([survey.node(choice.survivor)]) if remedy is Remedy.RESET else None
@@ -223,8 +235,6 @@ def _with_choice(
         Verdict.QUORUM_LOST, remedy, known, ranked(found), choice=choice, open_run=run, why=why, startable=ready
     )
 
-
-EXITS = FindingType("etcd-exits", Severity.ERROR, N_("{node}: etcd exits on intact data: {error}"), waits=True)
 
 SURVIVOR_IN_BACKUP = FindingType(
     "set-aside",

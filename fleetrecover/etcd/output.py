@@ -38,6 +38,11 @@ def refuses_newer_data(error: str) -> bool:
     return "downgrade" in error
 
 
+def rejects_certificates(log: str) -> bool:
+    """Return whether a log has a TLS handshake that failed because one side did not trust the other."""
+    return re.search(r"unknown (?:certificate )?authority|bad certificate|certificate has expired", log) is not None
+
+
 def fatal_error(log: str, *, restarted: bool = False) -> str:
     """Return the fatal error with which a log ends, or "". If etcd was just `restarted`, that of the start before."""
     lines = without_stacks(log)

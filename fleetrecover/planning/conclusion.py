@@ -13,8 +13,8 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.advice import is_rke, rke_advice
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, ranked, type_of
-from fleetrecover.diagnosis.quorum_lost import EXITS
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.diagnosis.rules.elections import EXITS
 from fleetrecover.diagnosis.rules.reachability import HOST_NOT_MEMBER
 from fleetrecover.diagnosis.rules.runs import RUN_OPEN
 from fleetrecover.diagnosis.suggestions import suggests_recover

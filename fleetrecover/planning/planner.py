@@ -15,10 +15,12 @@ from fleetrecover.cluster.instances import original_restart_policy
 from fleetrecover.cluster.interrupted import superseded
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.result import Diagnosis
+from fleetrecover.diagnosis.rules.instances import WRAPPED, wrapped
 from fleetrecover.errors import Refused, Unsupported
-from fleetrecover.facts import Definition, NodeFacts, Survey, WorkDir
-from fleetrecover.language import _
+from fleetrecover.facts import RESEED, Definition, NodeFacts, Survey, WorkDir
+from fleetrecover.language import _, formatted
 from fleetrecover.planning.alarms import stale_clients_warning, with_space_freed
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.fencing import resume_rolling_snapshots
@@ -33,7 +35,7 @@ from fleetrecover.planning.plan import LeftOutReason, Plan, RevisionAction, Revi
 from fleetrecover.planning.repair import repair_stages
 from fleetrecover.planning.revision import decide_revision, note_unused_amount, restart_clients
 from fleetrecover.planning.run_record import needs_closing, recovery_manifest
-from fleetrecover.planning.start import start_stages
+from fleetrecover.planning.start import start_stages, with_dependents_restarted
 from fleetrecover.planning.units import units_of_plan
 from fleetrecover.runtime import FENCES_FROM, runtime_of
 from fleetrecover.steps import FinishRun, Stage, stage
@@ -78,11 +80,15 @@ def make_plan(
         run, started = known.run, known.started
     survey = with_survivor_instance(survey, diagnosis, run)
     ctx = PlanContext.of(survey, diagnosis, wish, run=run, started=started, tool=tool, work_dir=work, link=link)
+    if diagnosis.remedy is Remedy.RESET:  # it stops every member
+        for node in ctx.reachable:
+            for script in wrapped(survey, node):
+                raise _refusal(survey, diagnosis, script)
     plan = build_plan(ctx, diagnosis, seen if diagnosis.given_up else None)
     check_plan(survey.fleet, plan)
     blocker = blocking_finding(survey, plan.steps)
     if blocker is not None:
-        raise Refused.unchanged(blocker.message, hint=blocker.advice or None)
+        raise _refusal(survey, diagnosis, blocker)
     return plan
 
 
@@ -94,6 +100,19 @@ def _as_if_fenced(node: NodeFacts) -> NodeFacts:
     if db is not None and node.log is not None:  # it has applied more entries since its WAL was read
         db = replace(db, consistent_index=min(db.consistent_index, node.log.last.index))
     return replace(node, status=replace(node.serves, healthy=False), db=db)
+
+
+def _refusal(survey: Survey, diagnosis: Diagnosis, blocker: Finding) -> Refused:
+    """Return the error for a finding that forbids the plan. A start script is no fault, so the cluster's comes first."""
+    problem = blocker.message
+    if blocker.code == WRAPPED and blocker.node is not None:
+        node, fault = survey.node(blocker.node), diagnosis.why
+        if node.damage:
+            fault = _("{node}'s {damage}", node=node.name, damage=node.damage)
+        elif diagnosis.remedy is Remedy.START and not node.living and not node.last_error:
+            fault = _("etcd is stopped on {serving}", serving=node.name)
+        problem = formatted("{}. {}", fault, problem)
+    return Refused.unchanged(problem, hint=blocker.advice or None)
 
 
 def definition_like(survey: Survey, node: NodeFacts, model: NodeFacts) -> Definition:
@@ -115,6 +134,9 @@ def build_plan(ctx: PlanContext, diagnosis: Diagnosis, seen: Survey | None = Non
     closing = None
     if ctx.remedy is not Remedy.NONE:
         stages = with_space_freed(ctx, _with_units(ctx, creating_instance(ctx, stages)), joins)
+        # An API server needs its member, so it is left to the repair that follows a start or a reseed with joins.
+        if ctx.remedy is not Remedy.START and not (ctx.method is not None and ctx.method.name == RESEED and joins):
+            stages = with_dependents_restarted(ctx, stages)
         ctx.notes.extend(filter(None, [stale_clients_warning(ctx.survey)]))
         opened = [node for node in ctx.reachable if needs_closing(ctx, node, stages)]
         lanes = [

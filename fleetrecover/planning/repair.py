@@ -298,9 +298,10 @@ def _plan_host(
     # Unlike a joiner's, these files are not ours to complete.
     usable = usable and not uninstalled_snapshot(node)
     if usable and own is not None and not _crashed_during_run(ctx, node, own):
-        # Fencing frees the name for the instance that is rebuilt without --force-new-cluster.
+        # Fencing frees the name for the instance that is rebuilt without --force-new-cluster, and
+        # stops one that has to read its CA again.
         learner = member is not None and member.learner  # a learner fails the health check
-        lane = [*(fence(ctx, node) if own.forced else ())]
+        lane = [*(fence(ctx, node) if own.forced or node.runs_with_old_ca else ())]
         lane += start_own_instance(ctx, node, waits_for="nothing" if learner else "health", afresh=learner)
         if member is not None and learner:
             where = ctx.where(node)

@@ -1,14 +1,15 @@
-"""Plan the start of a stopped cluster whose members still have their data."""
+"""Plan the start of members that still have their data, and the restart of dependents that hold old certificates."""
 
 from __future__ import annotations
 
+from fleetrecover.cluster.placement import can_elect
 from fleetrecover.language import _, ngettext
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.election import election_candidate, most_up_to_date
 from fleetrecover.planning.fencing import fence
 from fleetrecover.planning.instances import start_own_instance
 from fleetrecover.planning.run_record import open_run
-from fleetrecover.steps import AwaitQuorum, Stage, Step, stage
+from fleetrecover.steps import AwaitApiServer, AwaitQuorum, OpenRun, Stage, StartNeighbours, Step, StopNeighbours, stage
 
 
 def start_stages(ctx: PlanContext, names: tuple[str, ...]) -> list[Stage | None]:
@@ -16,11 +17,17 @@ def start_stages(ctx: PlanContext, names: tuple[str, ...]) -> list[Stage | None]
     lanes: list[list[Step]] = []
     for name in names:
         node = ctx.survey.node(name)
-        lanes.append([*open_run(ctx, node, None), *start_own_instance(ctx, node, waits_for="nothing")])
+        lane = open_run(ctx, node, None)
+        if node.runs_with_old_ca:
+            lane += fence(ctx, node)
+        lane += start_own_instance(ctx, node, waits_for="nothing", afresh=node.runs_with_old_ca)
+        lanes.append(lane)
     first = most_up_to_date(ctx.survey, names)
     term = first.log.hard_state.term if first.log is not None else 0
     votes = election_candidate(ctx.survey, first, term, names)
-    wait = AwaitQuorum(*ctx.where(first), names, candidate=votes)
+    # A reset does not help members that already ran without electing a leader: the cause is between them.
+    ran = can_elect(ctx.survey, ctx.members, [name for name in names if ctx.survey.node(name).up])
+    wait = AwaitQuorum(*ctx.where(first), names, else_reset=not ran, candidate=votes)
     others = [n for n in ctx.survey.nodes if n.name not in names and n.accessible and not ctx.is_dead(n)]
     # A running member that has lost acknowledged entries could elect a leader that lacks them, so it is stopped first.
     running, rest = [node for node in others if node.living], [node.name for node in others]
@@ -49,3 +56,19 @@ def start_stages(ctx: PlanContext, names: tuple[str, ...]) -> list[Stage | None]
         stage("start", _("Start the members that have data"), lanes, essential=names),
         stage("quorum", _("Wait for a leader"), [[wait]], essential=names),
     ]
+
+
+def with_dependents_restarted(ctx: PlanContext, stages: list[Stage | None]) -> list[Stage | None]:
+    """Append the restart of the dependents that hold old certificates: one host at a time, so that the others serve."""
+    opened = {step.node for part in stages if part for step in part.steps if isinstance(step, OpenRun)}
+    restarts = []
+    for node in ctx.reachable:
+        names = node.outdated_dependents
+        if not names or node.name in ctx.left_out:
+            continue
+        where = ctx.where(node)
+        lane = [] if node.name in opened else open_run(ctx, node, ctx.survivor)
+        lane += [StopNeighbours(*where, names), StartNeighbours(*where, names), AwaitApiServer(*where)]
+        title = _("Restart the control plane on {node}", node=node.name)
+        restarts.append(stage(f"restart-{node.name}", title, [lane], essential=[node.name]))
+    return [*stages, *restarts]

@@ -145,6 +145,8 @@ def _bare(host: Host) -> Host:
 
 def _without_subjects(node: NodeFacts) -> NodeFacts:
     found = tuple(replace(each, subject="(hidden)" if each.subject else "") for each in node.certificates)
+    expired = tuple(replace(each, subject="(hidden)", names=()) for each in node.kubeadm_certificates)
+    node = replace(node, kubeadm_certificates=expired)
     check = replace(node.check, lost_keys=()) if node.check is not None else None
     # A made `.snap` file has the members' names and addresses, in hexadecimal.
     pair = replace(node.pair, made_snap="00") if node.pair is not None and node.pair.made_snap else node.pair

@@ -115,7 +115,8 @@ def downtime(survey: Survey, plan: Plan | RestorePlan | UndoPlan) -> str:
     """Describe what a plan stops."""
     steps = [step for part in plan.stages for step in part.steps]
     fenced = {step.node for step in steps if isinstance(step, Fence | StopUnit)}
-    serving = [node.name for node in survey.healthy if node.name in fenced]
+    # A member with an old CA cannot be queried, but may still serve the clients that are connected.
+    serving = [node.name for node in survey.nodes if node.name in fenced and (node.healthy or node.runs_with_old_ca)]
     dependents = sorted({name for step in steps if isinstance(step, StopNeighbours) for name in step.names})
     stopped = [_("etcd is stopped on {serving}", serving=_names(serving, "host"))] if serving else []
     if dependents:  # An undo's plan names them whether they exist or not.

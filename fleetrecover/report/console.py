@@ -207,7 +207,7 @@ def print_next(out: Console, diagnosis: Diagnosis, text: str) -> None:
     if cause is None:
         prose(out, text, then="  ")
         return
-    prose(out, blocked_by(cause), then="  ", style="bold")
+    prose(out, _("Recovery is blocked.") if cause.headline else blocked_by(cause), then="  ", style="bold")
     if cause.advice:
         prose(out, cause.advice, first="  → ", then=" " * 4)
 

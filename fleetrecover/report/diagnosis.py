@@ -9,6 +9,7 @@ from itertools import zip_longest
 
 from rich.console import Console
 
+from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.advice import is_rke
 from fleetrecover.diagnosis.finding import Finding, Severity, type_of
@@ -45,7 +46,9 @@ def print_diagnosis(
     the data loss and the way out of a blocked recovery never do.
     `again` is the command that was typed.
     """
+    next_step = what_next(diagnosis, non_voters(survey), len(survey.nodes), rke=is_rke(survey))
     findings = _listed(diagnosis) if whole else _beside_data_loss(diagnosis)
+    findings = [each for each in findings if not _repeats_failed_login(survey, diagnosis, each, next_step)]
     # Findings are hidden from the end.
     kept = [each for each in findings if each.severity is Severity.ERROR or _is_way_out(diagnosis, each)]
     spare = [each for each in findings if each not in kept]
@@ -65,13 +68,23 @@ def print_diagnosis(
             print_choice(to, survey, diagnosis)
             _print_findings(to, diagnosis, findings, cut, formatted("{}{} -v", again, diagnosis.options))
         to.print()
-        print_next(to, diagnosis, what_next(diagnosis, non_voters(survey), len(survey.nodes), rke=is_rke(survey)))
+        print_next(to, diagnosis, next_step)
 
     def cuts() -> Iterator[Cut]:
         yield from (fewer := [*of_findings(spare, WHOLE)])
         yield replace([WHOLE, *fewer][-1], nodes=True)
 
     fitting(out, show, iter(()) if whole else cuts())
+
+
+def _repeats_failed_login(survey: Survey, diagnosis: Diagnosis, finding: Finding, next_step: str) -> bool:
+    """Return whether a finding is about a failed login, and both its message and its advice are printed elsewhere."""
+    if not any(node.name == finding.node and not node.reachable and ssh_responds(node) for node in survey.nodes):
+        return False
+    elsewhere = [(diagnosis.why, next_step)]
+    if not finding.waits:
+        elsewhere += [(each.message, each.advice) for each in diagnosis.findings if each.waits]
+    return any(_quotes(message, finding) and finding.advice in field_values(advice) for message, advice in elsewhere)
 
 
 def _is_way_out(diagnosis: Diagnosis, finding: Finding) -> bool:

@@ -59,8 +59,10 @@ def print_verdict(out: Console, survey: Survey, diagnosis: Diagnosis) -> None:
 
 
 def reason_for_verdict(diagnosis: Diagnosis) -> str:
-    """Return the verdict's reason; empty if it is the cause that blocks the recovery, which ends the output."""
+    """Return the verdict's reason; empty if it only says what blocks the recovery, which ends the output."""
     cause = blocking_cause(diagnosis)
+    if cause is not None and cause.headline:
+        return cause.message
     return "" if cause is not None and cause.message == diagnosis.why else diagnosis.why
 
 

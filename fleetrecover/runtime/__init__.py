@@ -6,7 +6,16 @@ from fleetrecover.docker.rke import RkeEtcd, rke_container
 from fleetrecover.runtime.base import LOOPBACK, Defined, InstanceState, Listed, MemberIdentity, Runtime
 from fleetrecover.runtime.one_cluster import across_hosts
 from fleetrecover.runtime.portable import with_flags, with_image, without_secrets
-from fleetrecover.runtime.registry import FENCES_FROM, KINDS, kind_of, named_by_unit, runtime_of, wanted_name
+from fleetrecover.runtime.registry import (
+    ENGINE_UNITS,
+    FENCES_FROM,
+    KINDS,
+    UNSUPPORTED_ENGINE,
+    kind_of,
+    named_by_unit,
+    runtime_of,
+    wanted_name,
+)
 from fleetrecover.runtime.supervisors import (
     MANAGERS,
     Manager,
@@ -18,10 +27,12 @@ from fleetrecover.runtime.supervisors import (
 )
 
 __all__ = [
+    "ENGINE_UNITS",
     "FENCES_FROM",
     "KINDS",
     "LOOPBACK",
     "MANAGERS",
+    "UNSUPPORTED_ENGINE",
     "Defined",
     "InstanceState",
     "Listed",

@@ -29,6 +29,11 @@ def stop(hand: ManualCommands, name: str, *, for_good: bool = False) -> str:
     return _all(hand.no_autostart(name) if for_good else "", hand.stop(name))
 
 
+def start(hand: ManualCommands, name: str) -> str:
+    """Start a stopped instance."""
+    return hand.start(name)
+
+
 def set_autostart(hand: ManualCommands, name: str, *, on: bool) -> str:
     """Make an instance start automatically, or keep it from doing so."""
     return hand.autostart(name) if on else hand.no_autostart(name)
@@ -93,9 +98,9 @@ def cancel_downgrade(hand: ManualCommands, instance: Container | None) -> str:
     return _etcdctl(hand, instance, "downgrade cancel")
 
 
-def start_unit(name: str) -> str:
+def start_unit(name: str, *, masked: bool = False) -> str:
     """Start a systemd unit."""
-    return join(("systemctl", "start", name))
+    return _all(join(("systemctl", "unmask", name)) if masked else "", join(("systemctl", "start", name)))
 
 
 def disable_unit(name: str) -> str:
@@ -111,6 +116,20 @@ def release_unit(name: str, *, start: bool) -> str:
 def switch_cron(file: str, off: str = "") -> str:
     """Comment out the lines of a cron file that match the pattern `off`. Without one, restore all such lines."""
     return join(("sed", "-i", f"/{off}/s/^/{MARK}/" if off else f"s/^{MARK}//", file))
+
+
+def kubeadm_renew_certificates() -> str:
+    """Have kubeadm renew the host's certificates from the same CAs, all but the kubelet's."""
+    return "kubeadm certs renew all"
+
+
+def kubeadm_renew_kubelet(config: str, node: str, address: str) -> str:
+    """Have kubeadm write the kubelet a new kubeconfig, for the API server at `address`."""
+    write = (
+        f"kubeadm init phase kubeconfig kubelet {join(('--node-name', node, '--apiserver-advertise-address', address))}"
+    )
+    offline = "--kubernetes-version $(kubeadm version -o short)"  # otherwise kubeadm looks up the latest release
+    return _all(move_file(config, f"{config}.expired"), f"{write} {offline}", "systemctl restart kubelet")
 
 
 def rke_rotate_certificates() -> str:

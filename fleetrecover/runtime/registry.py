@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from fleetrecover.language import _
+from fleetrecover.language import N_, _
 from fleetrecover.model import Fleet, Host
 from fleetrecover.runtime.base import Runtime
 from fleetrecover.runtime.containers import Containers
@@ -32,6 +32,12 @@ KINDS: dict[str, Callable[[Fleet, Host | None], Runtime]] = {
 
 FENCES_FROM = _("podman 5.1 or later, systemd 218 or later, CRI-O with podman installed")
 """The requirements for fencing. Without them a runtime cannot keep etcd from starting (see `cannot_fence`)."""
+
+ENGINE_UNITS = {"docker": ("docker",), "static-pod": ("crio", "containerd")}
+"""The systemd units of which one runs the daemon of a runtime that has one."""
+
+UNSUPPORTED_ENGINE = N_("{node} runs kubeadm on Docker, which fleetrecover does not support")
+"""The message for a static pod that neither containerd nor CRI-O runs."""
 
 
 def kind_of(fleet: Fleet, host: Host | None = None) -> str:

@@ -9,6 +9,7 @@ from fleetrecover.checks.snapshots import NO_SNAPSHOT, SNAPSHOTS_UNREADABLE
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.finding import Finding, Severity, ranked
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.diagnosis.rules.instances import UNSUPPORTED_SETUP
 from fleetrecover.diagnosis.rules.runs import restore_under_way
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import Survey
@@ -41,6 +42,8 @@ def advised_by(look: Callable[[], Catalogue], survey: Survey, diagnosis: Diagnos
     lost = diagnosis.verdict in (Verdict.QUORUM_LOST, Verdict.UNDETERMINED)
     if not lost or diagnosis.remedy not in (Remedy.RESET, Remedy.BLOCKED):
         return diagnosis
+    if diagnosis.cause is not None and diagnosis.cause.code == UNSUPPORTED_SETUP.code:
+        return diagnosis  # its data was not looked at, and no snapshot can be restored there
     if diagnosis.open_run is not None and (diagnosis.open_run.pinned or restore_under_way(diagnosis.open_run)):
         return diagnosis
     if not readable_log(survey) and any(node.data is not None and node.data.forbidden for node in survey.nodes):

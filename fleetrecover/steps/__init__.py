@@ -6,6 +6,7 @@ from fleetrecover._compat import keep_old_names
 from fleetrecover.steps.base import ActionStep, Explained, OwnAffair, Stage, Step, stage, together
 from fleetrecover.steps.bump import BumpBooted, BumpSeed, IsolatedCopy, RestoreAndBump
 from fleetrecover.steps.containers import (
+    AwaitApiServer,
     AwaitQuorum,
     CheckFiles,
     EnsureImage,
@@ -58,6 +59,7 @@ __all__ = [
     "AdoptRestored",
     "AdoptSeed",
     "AssemblePair",
+    "AwaitApiServer",
     "AwaitQuorum",
     "BeginUndo",
     "BootSeed",

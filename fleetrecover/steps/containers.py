@@ -211,6 +211,17 @@ class StartRebuilt(Step):
 
 
 @dataclass(frozen=True)
+class AwaitApiServer(Step):
+    """Wait until the host's restarted API server is ready."""
+
+    words: ClassVar[str] = _("wait for the API server")
+    patience: ClassVar[float] = limits.SERVER
+
+    def explain(self, rt: Runtime) -> Explained:
+        return Explained(self.words, (), "", _("API server ready"), "")
+
+
+@dataclass(frozen=True)
 class AwaitQuorum(Step):
     """Wait until the started members have elected a leader.
 

@@ -6,20 +6,23 @@ import re
 import time
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import Any
+from datetime import UTC, datetime
+from typing import Any, TypeVar
 
 from fleetrecover.cluster.instances import own_of
 from fleetrecover.cluster.members import host_of_url
 from fleetrecover.cluster.wiped import is_fuller, may_be_wiped
-from fleetrecover.commands import evidence, probes
+from fleetrecover.commands import causes, evidence, probes
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.paths import DEFAULT_DATA
-from fleetrecover.etcd.output import STACK_LINES, fatal_error
+from fleetrecover.etcd.output import STACK_LINES, fatal_error, rejects_certificates
 from fleetrecover.facts import AWAITS_QUORUM, Container, KeptData, NodeFacts
 from fleetrecover.model import Fleet
-from fleetrecover.runtime import runtime_of
+from fleetrecover.runtime import ENGINE_UNITS, kind_of, runtime_of
 from fleetrecover.survey.reader import NodeReader, read_remote_db
 from fleetrecover.util.timestamps import seconds
+
+T = TypeVar("T")
 
 _STOPPED = (0, 137, 143, 255)
 """The exit codes after a stop, a kill or a power cut."""
@@ -32,34 +35,94 @@ _FIXED_ADDRESS = re.compile(r"(?!127\.|0\.)\d+\.\d+\.\d+\.\d+")
 def likely_probes(fleet: Fleet, node: NodeFacts) -> tuple[Probe[Any], ...]:
     """Return the probes that `with_causes` is likely to need, judging by the node's instances alone."""
     own = own_of(fleet, node)
+    likely: list[Probe[Any]] = list(_platform_probes(fleet, node).values())
     if own is None:
-        return ()
-    return (
-        *([evidence.local_addresses()] if _listens_on(node, own) else []),
-        *([_log(fleet, node, own)] if _has_failed(own) else []),
-        *([_databases(fleet, node, own)] if own.state == "running" else []),
-    )
+        return tuple(likely)
+    if _listens_on(node, own):
+        likely.append(evidence.local_addresses())
+    if _has_failed(own):
+        likely.append(_log(fleet, node, own))
+    if own.state == "running":
+        likely.append(_databases(fleet, node, own))
+        likely.extend(filter(None, [_authority_probe(fleet, node, own)]))
+    return tuple(likely)
 
 
 def with_causes(fleet: Fleet, reader: NodeReader, node: NodeFacts) -> NodeFacts:
-    """Add why the node's etcd does not respond; or, if it does and may have been wiped, the fuller data beside it."""
+    """Add why the node's etcd is not healthy; or, if it responds and may have been wiped, the fuller data beside it."""
+    node = _with_platform(fleet, reader, node)
     own = own_of(fleet, node)
-    if own is None or node.status is not None:
-        return _with_other_data(fleet, reader, node, own) if own is not None and may_be_wiped(node) else node
-    if wanted := _listens_on(node, own):
-        probe = evidence.local_addresses()
-        present = reader.attempt(probe, reader.batch([probe])[0])[0]
-        node = replace(node, lost_addresses=tuple(sorted(wanted - present)) if present else ())
+    if own is None:
+        return node
+    if own.state == "running" and not node.healthy and (probe := _authority_probe(fleet, node, own)):
+        node = replace(node, runs_with_old_ca=bool(_read(reader, probe)))
+    if node.status is not None:
+        return _with_other_data(fleet, reader, node, own) if may_be_wiped(node) else node
+    if (wanted := _listens_on(node, own)) and (present := _read(reader, evidence.local_addresses())):
+        lost, held = sorted(wanted - present), sorted(wanted & present)
+        node = replace(node, lost_addresses=tuple(lost), listen_addresses=tuple(held))
     waits = node.status_problem is not None and node.status_problem.kind == AWAITS_QUORUM
     if _has_failed(own) or (own.state == "running" and not waits):
-        log = _log(fleet, node, own)
-        text = reader.attempt(log, reader.batch([log])[0])[0] or ""
+        text = _read(reader, _log(fleet, node, own)) or ""
         for secret in runtime_of(fleet, node.host).secrets(own.spec) if own.spec is not None else ():
             text = text.replace(secret, "***")
         began = seconds(own.started_at) if own.state == "running" else None
         restarted = began is not None and time.time() + (node.clock_offset or 0.0) - began < _CRASHES_WITHIN
         node = replace(node, last_error=fatal_error(text, restarted=restarted))
+        # A member that could not be queried may be serving, so the time of a file alone must not get it restarted.
+        if not rejects_certificates(text):
+            node = replace(node, runs_with_old_ca=False)
     return node
+
+
+def _read(reader: NodeReader, probe: Probe[T]) -> T | None:
+    return reader.attempt(probe, reader.batch([probe])[0])[0]
+
+
+def _platform_probes(fleet: Fleet, node: NodeFacts) -> dict[str, Probe[Any]]:
+    """Return the probes of the container engine, the kubelet and kubeadm that the node's state calls for, by subject."""
+    own, runtime = own_of(fleet, node), kind_of(fleet, node.host)
+    is_pod = runtime == "static-pod"
+    pod_is_down = is_pod and own is not None and own.state != "running"
+    wanted: dict[str, Probe[Any]] = {}
+    if node.cli_version is None and runtime in ENGINE_UNITS:
+        wanted["launcher"] = causes.launcher(ENGINE_UNITS[runtime])
+    elif pod_is_down:
+        wanted["launcher"] = causes.launcher(["kubelet"])
+    if own is None or pod_is_down:
+        wanted["setup"] = causes.pod_setup()
+    if is_pod or node.api_server:
+        wanted["kubeadm"] = causes.kubeadm_certificates()
+    return wanted
+
+
+def _with_platform(fleet: Fleet, reader: NodeReader, node: NodeFacts) -> NodeFacts:
+    from fleetrecover.cluster.certificates import read_certificate  # noqa: PLC0415 - imported while the nodes answer
+
+    found = {subject: _read(reader, probe) for subject, probe in _platform_probes(fleet, node).items()}
+    node = replace(node, launcher=found.get("launcher"), pod_setup=found.get("setup"))
+    kubeadm = found.get("kubeadm")
+    if kubeadm is None:
+        return node
+    now = time.time() + (node.clock_offset or 0.0)
+    at = datetime.fromtimestamp(now, UTC)
+    read = reader.tried("certificates", lambda: [read_certificate(each, at) for each in kubeadm.files])[0] or []
+    expired = tuple(each for each in read if each.expired and (seconds(each.not_after) or 0.0) < now)
+    # The restart includes the kubelet, which would not come back with an expired certificate.
+    if expired or kind_of(fleet, node.host) != "static-pod":
+        return replace(node, kubeadm_certificates=expired)
+    outdated = tuple(name for name in fleet.kubernetes.restart if name in kubeadm.outdated)
+    return replace(node, outdated_dependents=outdated)
+
+
+def _authority_probe(fleet: Fleet, node: NodeFacts, own: Container) -> Probe[bool] | None:
+    """Return the probe for a replaced CA, which etcd reads only at its start. k3s and RKE2 write theirs as they start."""
+    if own.spec is None or own.config is None or own.server is not None:
+        return None
+    rt = runtime_of(fleet, node.host)
+    on_host = {rt.on_host(own.spec, path) for path in (own.config.ca_file, own.config.peer_ca_file) if path}
+    files = sorted(filter(None, on_host))
+    return causes.changed_since_start(files, seconds(own.started_at)) if files else None
 
 
 def _has_failed(own: Container) -> bool:
@@ -79,14 +142,16 @@ def _log(fleet: Fleet, node: NodeFacts, own: Container) -> Probe[str]:
 
 
 def _databases(fleet: Fleet, node: NodeFacts, own: Container) -> Probe[tuple[probes.WalFile, ...]]:
-    mounts: Sequence[str] = runtime_of(fleet, node.host).files(own.spec) if own.spec and own.config else ()
+    mounts: Sequence[str] = ()
+    if own.spec is not None and own.config is not None and not own.config.opaque:
+        mounts = runtime_of(fleet, node.host).files(own.spec)
     return evidence.other_databases(own.data_path or DEFAULT_DATA, sorted(mounts))
 
 
 def _with_other_data(fleet: Fleet, reader: NodeReader, node: NodeFacts, own: Container) -> NodeFacts:
     probe = _databases(fleet, node, own)
     live = {f"{path.rstrip('/')}/member/snap/db" for path in (node.data.path, node.data.real)} if node.data else set()
-    files = [file for file in reader.attempt(probe, reader.batch([probe])[0])[0] or () if file.path not in live]
+    files = [file for file in _read(reader, probe) or () if file.path not in live]
     found = []
     for file in files[:_MOST_DATABASES]:
         db = reader.tried("other-databases", lambda file=file: read_remote_db(reader, file))[0]  # type: ignore[misc]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 import sys
 from dataclasses import replace
 from pathlib import Path
@@ -15,8 +16,9 @@ from fleetrecover.errors import InputError, Undetermined, without_host
 from fleetrecover.language import _, counted, formatted
 
 if TYPE_CHECKING:
-    from fleetrecover.facts import NodeFacts, Server
+    from fleetrecover.facts import NodeFacts, Server, Survey
     from fleetrecover.inventory.draft import Draft
+    from fleetrecover.model import Fleet, Transport
 
 app = typer.Typer()
 
@@ -69,7 +71,7 @@ def init(
         draft = _with_options(from_path(Path(origin), cluster, group=group or GROUP), sudo=sudo, gateway=gateway)
         check_values(draft, Path(origin))
     else:
-        draft = _ask(origin, cluster, sudo=sudo, gateway=gateway)
+        draft = _ask(origin, output, cluster, sudo=sudo, gateway=gateway)
     draft = shared(draft)
     text = render(draft, output)
     if settings.json:
@@ -115,13 +117,13 @@ def _with_options(draft: Draft, *, sudo: bool, gateway: str | None) -> Draft:
     return replace(draft, ssh={**kept, **more}, rows=rows)
 
 
-def _ask(origin: str, cluster: str | None, *, sudo: bool, gateway: str | None) -> Draft:
+def _ask(origin: str, output: Path, cluster: str | None, *, sudo: bool, gateway: str | None) -> Draft:
     """Log in to one node, checking its host key as always, and draft an inventory from its member list."""
     from fleetrecover.cluster.instances import own_of
+    from fleetrecover.cluster.obstacles import ROOT
+    from fleetrecover.diagnosis.rules.instances import unsupported_findings
     from fleetrecover.inventory.from_node import from_node
     from fleetrecover.model import Fleet, Host, SshSettings
-    from fleetrecover.runtime import KINDS
-    from fleetrecover.survey.collect import take_survey
 
     found = TARGET.fullmatch(origin)
     if found is None:
@@ -144,28 +146,67 @@ def _ask(origin: str, cluster: str | None, *, sudo: bool, gateway: str | None) -
     fleet = Fleet(cluster or "etcd", (host,), SshSettings(sudo=sudo, gateway=gateway))
     say_wait(_("querying {origin} …", origin=origin))
     with connected(fleet, ["node"]) as transport:
-        node = take_survey(fleet, transport).nodes[0]
-        runtime, other = fleet.etcd.runtime, node
-        for runtime in KINDS if node.reachable and not node.containers else ():
-            other = take_survey(replace(fleet, etcd=replace(fleet.etcd, runtime=runtime)), transport).nodes[0]
-            if other.containers:
-                break
+        survey = _find_etcd(fleet, transport)
+    node, runtime = survey.nodes[0], survey.fleet.etcd.runtime
     if node.problem is not None:
         raise not_reached(origin, node)
-    found_there = bool(other.containers) and runtime != fleet.etcd.runtime
-    asked = other if found_there else node
-    draft = from_node(asked, cluster or _default_name(asked))
+    by_address = replace(survey, nodes=(replace(node, host=replace(host, name=host.address)),))
+    unsupported = [each.message for each in unsupported_findings(by_address)]
+    try:
+        draft = from_node(node, cluster or _default_name(node))
+    except InputError as error:
+        if unsupported:
+            raise InputError(unsupported[0]) from error
+        if sudo or node.data is None or not node.data.who or node.data.who.endswith(ROOT):
+            raise
+        hint = _("the login user is not root. Try `{command}`", command=_with_sudo(origin, output, cluster, gateway))
+        raise InputError(error.message, hint=hint) from error
+    draft = replace(draft, notes=(*unsupported, *draft.notes))
     if cluster is None:
         named_by = _("the cluster is called {cluster}. Choose the name that you type to confirm", cluster=draft.cluster)
         draft = replace(draft, notes=(*draft.notes, named_by))
     more = {"sudo": True} if sudo else {}
     ssh = {**draft.ssh, **more, **({"gateway": gateway} if gateway else {})}
-    if not found_there:
+    if runtime == fleet.etcd.runtime:
         return replace(draft, ssh=ssh)
-    named = own_of(fleet, other) or other.containers[0]
+    if not node.containers:
+        return replace(draft, ssh=ssh, etcd={"runtime": runtime})
+    named = own_of(fleet, node) or node.containers[0]
     unit = {"unit": named.name} if runtime == "systemd" and named.name != "etcd" else {}
     draft = replace(draft, ssh=ssh, etcd={"runtime": runtime, **unit})
     return draft if named.server is None else _for_server(draft, named.server)
+
+
+def _find_etcd(fleet: Fleet, transport: Transport) -> Survey:
+    """Survey the one host with each runtime in turn, and return the survey of the runtime that has its etcd."""
+    from fleetrecover.facts import PodSetup
+    from fleetrecover.runtime import KINDS
+    from fleetrecover.survey.collect import take_survey
+
+    first = take_survey(fleet, transport)
+    node = first.nodes[0]
+    if not node.reachable or node.containers or node.pod_setup is PodSetup.UNSUPPORTED_ENGINE:
+        return first
+    for runtime in KINDS:
+        if runtime == fleet.etcd.runtime:
+            continue
+        other = take_survey(replace(fleet, etcd=replace(fleet.etcd, runtime=runtime)), transport)
+        # A manifest shows the runtime even while containerd is down and lists no pod.
+        if other.nodes[0].containers or runtime == node.pod_setup:
+            return other
+    return first
+
+
+def _with_sudo(origin: str, output: Path, cluster: str | None, gateway: str | None) -> str:
+    """Return the command that was typed, with `--sudo`."""
+    words = ["fleetrecover", "init", "--from", origin, "--sudo"]
+    if output != Path("hosts.toml"):
+        words += ["-o", str(output)]
+    if cluster:
+        words += ["--cluster", cluster]
+    if gateway:
+        words += ["--gateway", gateway]
+    return shlex.join(words)
 
 
 def _default_name(node: NodeFacts) -> str:

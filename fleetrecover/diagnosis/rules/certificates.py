@@ -1,4 +1,4 @@
-"""Findings about the certificate files that etcd's configuration names."""
+"""Findings about the certificate files that etcd's configuration names, and those of kubeadm's control plane."""
 
 from __future__ import annotations
 
@@ -6,12 +6,13 @@ from collections.abc import Iterator
 
 from fleetrecover.cluster.certificates import files_missing
 from fleetrecover.cluster.instances import own_container
-from fleetrecover.cluster.members import addresses_of, quorum
-from fleetrecover.diagnosis.advice import is_rke, permission_advice_for, rke_advice
+from fleetrecover.cluster.members import addresses_of, peer_addresses, quorum
+from fleetrecover.commands.causes import KUBEADM_DIRECTORY, KUBEADM_FILES, KUBELET_CONFIG
+from fleetrecover.diagnosis.advice import is_rke, on_hosts, permission_advice_for, rke_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import OnHost, suggest
 from fleetrecover.facts import Certificate, FileFault, NodeFacts, Survey
-from fleetrecover.language import N_, _
+from fleetrecover.language import N_, _, formatted, joined
 from fleetrecover.runtime import manual
 from fleetrecover.util.timestamps import iso, seconds
 
@@ -78,9 +79,43 @@ RENEW = _(
     rotate=manual.rke_rotate_certificates(),
 )
 
+
+def _renewal_advice(survey: Survey, node: NodeFacts, path: str) -> str:
+    """Return how the platform that has issued a certificate renews it."""
+    if is_rke(survey):
+        return RENEW
+    if path not in KUBEADM_FILES:
+        return suggest("renew it with the tool that issued it, then run `{recover}`")
+    renewals, kubelets = [], []
+    for each in survey.nodes:
+        expired = {found.path: found for found in each.kubeadm_certificates}
+        if (kubelet := expired.pop(KUBELET_CONFIG, None)) is not None:
+            name, address = kubelet.subject.removeprefix("system:node:"), _advertised_address(each)
+            kubelets.append((each.host, manual.kubeadm_renew_kubelet(KUBELET_CONFIG, name, address)))
+        if expired or (each.name == node.name and path != KUBELET_CONFIG):
+            renewals.append((each.host, manual.kubeadm_renew_certificates()))
+    lines = [formatted("`{}`", line) for line in on_hosts(survey.fleet, [*renewals, *kubelets])]
+    return suggest(
+        "run {commands}. Then `{recover}` restarts the components that still use the old certificates",
+        commands=joined(_(" and "), lines),
+    )
+
+
+def _advertised_address(node: NodeFacts) -> str:
+    """Return the address of a kubeadm host's API server, which is also that of its etcd."""
+    address, __ = peer_addresses([node]).get(node.name, (node.host.address, 0))
+    return address
+
+
 CERTIFICATE_EXPIRED = FindingType(
-    "certificate-expired", Severity.ERROR, N_("{node}: certificate {path} expired {time}"), RENEW, check="certificates"
+    "certificate-expired",
+    Severity.ERROR,
+    N_("{node}: certificate {path} expired {time}"),
+    check="certificates",
+    headline=True,
 )
+
+_KUBEADM_EXPIRED = CERTIFICATE_EXPIRED.variant(N_("{node}: certificates in {directory} expired {time}: {files}"))
 
 NOT_YET_VALID = CERTIFICATE_EXPIRED.variant(
     N_("{node}: certificate {path} is not valid before {time}"),
@@ -92,12 +127,14 @@ CA_EXPIRED = FindingType(
     Severity.ERROR,
     N_("{certificate} was issued by a CA that expired {time}, so TLS connections with it fail for members and clients"),
     N_("renew the CA and its certificates, then run the same command again"),
+    headline=True,
 )
 
 
 def validity_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Yield an error for each certificate of a node that is not valid now, by the node's clock."""
     now = (seconds(survey.taken_at) or 0.0) + (node.clock_offset or 0.0)
+    of_kubeadm = {each.path for each in node.kubeadm_certificates}
     for found in node.certificates:
         where = _("{node}: certificate {path}", node=node.name, path=found.path)
         if found.problem:
@@ -106,10 +143,21 @@ def validity_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
         # `expired` is from the time of the probe: the certificate may have become valid since.
         if found.expired and now < begins:
             yield NOT_YET_VALID.on(node.name, path=found.path, time=found.not_before, now=iso(now))
+        elif found.path in of_kubeadm:
+            yield _kubeadm_finding(survey, node)
         elif found.expired and now >= ends:
-            yield CERTIFICATE_EXPIRED.on(node.name, path=found.path, time=found.not_after)
+            advice = _renewal_advice(survey, node, found.path)
+            yield CERTIFICATE_EXPIRED.on(node.name, path=found.path, time=found.not_after, advice=advice)
         if found.ca_ended:
             yield CA_EXPIRED.on(node.name, certificate=where, time=found.ca_ended)
+
+
+def _kubeadm_finding(survey: Survey, node: NodeFacts) -> Finding:
+    """Return one finding for all of a host's expired certificates, because kubeadm issues and renews them together."""
+    first = min(node.kubeadm_certificates, key=lambda each: each.not_after)
+    files = ", ".join(each.path.removeprefix(KUBEADM_DIRECTORY) for each in node.kubeadm_certificates)
+    advice = _renewal_advice(survey, node, first.path)
+    return _KUBEADM_EXPIRED.on(node.name, directory=KUBEADM_DIRECTORY, time=first.not_after, files=files, advice=advice)
 
 
 def expired_quorum_finding(survey: Survey) -> Finding | None:
@@ -128,14 +176,13 @@ SOON = 30 * 86400.0
 HIDDEN = FindingType("certificate-hidden", Severity.INFO, "{certificate}: {problem}", check="certificates")
 
 UNREADABLE = FindingType(
-    "certificate-unread", Severity.WARNING, "{certificate}: {problem}", RENEW, check="certificates", degrades=False
+    "certificate-unread", Severity.WARNING, "{certificate}: {problem}", check="certificates", degrades=False
 )
 
 EXPIRES_SOON = FindingType(
     "certificate-expires",
     Severity.WARNING,
     N_("{certificate} expires in {days:.0f} days, {time}"),
-    RENEW,
     check="certificates",
     degrades=False,
 )
@@ -146,6 +193,17 @@ WRONG_CA = FindingType(
     N_("{certificate} was not issued by the CA that etcd is configured to trust"),
     N_("use certificates from the same CA on all nodes"),
     check="certificates",
+    headline=True,
+)
+
+OLD_CERTIFICATES = FindingType(
+    "certificate-not-loaded",
+    Severity.WARNING,
+    N_("{node}: the certificates were replaced after the start of {names}"),
+    N_("`{recover}` restarts {names}"),
+    check="certificates",
+    needs_repair=True,
+    fixed_in_passing=True,
 )
 
 
@@ -154,6 +212,12 @@ def certificate_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     now = (seconds(survey.taken_at) or 0.0) + (node.clock_offset or 0.0)
     yield from file_findings(survey, node)
     yield from validity_findings(survey, node)
+    if node.kubeadm_certificates:
+        yield _kubeadm_finding(survey, node)
+    if node.runs_with_old_ca:
+        yield OLD_CERTIFICATES.on(node.name, names="etcd")
+    if node.outdated_dependents:
+        yield OLD_CERTIFICATES.on(node.name, names=", ".join(node.outdated_dependents))
     for found in node.certificates:
         where = _("{node}: certificate {path}", node=node.name, path=found.path)
         if found.hidden:
@@ -161,11 +225,12 @@ def certificate_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
             continue
         if found.problem and any(fault.path == found.path for fault in found.faults):
             continue  # `file_findings` has reported it
+        renew = _renewal_advice(survey, node, found.path)
         if found.problem:
-            yield UNREADABLE.on(node.name, certificate=where, problem=found.problem)
+            yield UNREADABLE.on(node.name, certificate=where, problem=found.problem, advice=renew)
             continue
         if not found.expired and (ends := seconds(found.not_after)) is not None and ends - now < SOON:
-            yield EXPIRES_SOON.on(node.name, certificate=where, days=(ends - now) / 86400, time=iso(ends))
+            yield EXPIRES_SOON.on(node.name, certificate=where, days=(ends - now) / 86400, time=iso(ends), advice=renew)
         if found.ca_matches is False:
             yield WRONG_CA.on(node.name, certificate=where)
         yield from _names(node, found, where)

@@ -10,7 +10,12 @@ from fleetrecover.cluster.obstacles import SPACE_MARGIN, is_full, is_read_only
 from fleetrecover.diagnosis.advice import alarm_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.rules.certificates import certificate_findings, file_findings
-from fleetrecover.diagnosis.rules.instances import crash_findings, restart_policy_findings, stray_container_findings
+from fleetrecover.diagnosis.rules.instances import (
+    crash_findings,
+    launcher_findings,
+    restart_policy_findings,
+    stray_container_findings,
+)
 from fleetrecover.diagnosis.rules.runs import backup_findings
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import N_, _
@@ -77,6 +82,7 @@ DISK_FULL = FindingType(
     N_("free {missing:,.0f} MB on it, then run the same command again"),
     check="space",
     degrades=False,
+    headline=True,
 )
 
 WAL_DISK_FULL = DISK_FULL.variant(
@@ -115,6 +121,7 @@ READ_ONLY = FindingType(
     N_("{node}: the filesystem of {path} is read-only, so etcd cannot run"),
     N_("find out why (`dmesg`), remount it read-write, then run `{recover}`"),
     check="space",
+    headline=True,
 )
 
 ADDRESS_GONE = FindingType(
@@ -123,6 +130,7 @@ ADDRESS_GONE = FindingType(
     N_("{node}: etcd is set to listen on {addresses}, which the host no longer has"),
     N_("give the host its address back, or put the new one in etcd's URLs and certificates; then run `{recover}`"),
     check="ports",
+    headline=True,
 )
 
 
@@ -131,6 +139,8 @@ def _unusable(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
         yield READ_ONLY.on(node.name, path=node.data.real)
     if node.lost_addresses:
         yield ADDRESS_GONE.on(node.name, addresses=", ".join(node.lost_addresses))
+    if node.accessible:  # otherwise `node_findings` has reported it
+        yield from launcher_findings(survey, node)
 
 
 def obstacle(survey: Survey, node: NodeFacts) -> Finding | None:

@@ -7,6 +7,7 @@ such a node. For a healthy node they are only notes, because no plan touches it.
 from __future__ import annotations
 
 import posixpath
+import re
 from collections.abc import Iterator
 
 from fleetrecover.cluster.instances import (
@@ -21,17 +22,19 @@ from fleetrecover.cluster.instances import (
     renamed,
     wanted_name,
 )
+from fleetrecover.cluster.obstacles import current_error
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import runs_of
 from fleetrecover.cluster.supervisors import recreated_by_unit
+from fleetrecover.commands.shell import join
 from fleetrecover.diagnosis.advice import engine_advice, no_container, to_copy_out
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity, type_of
 from fleetrecover.diagnosis.rules.supervisors import manager_findings
 from fleetrecover.diagnosis.suggestions import OnHost, suggest
 from fleetrecover.errors import without_host
-from fleetrecover.facts import FORBIDDEN, IN_CONTAINER, Container, NodeFacts, Problem, SupervisorKind, Survey
+from fleetrecover.facts import FORBIDDEN, IN_CONTAINER, Container, NodeFacts, PodSetup, Problem, SupervisorKind, Survey
 from fleetrecover.language import N_, _, formatted, joined
-from fleetrecover.runtime import KINDS, kind_of, manual, named_by_unit, runtime_of
+from fleetrecover.runtime import KINDS, UNSUPPORTED_ENGINE, kind_of, managers_of, manual, named_by_unit, runtime_of
 
 CONNECTION_ERRORS = (
     *(
@@ -61,8 +64,40 @@ def node_findings(survey: Survey, wish: RecoverOptions) -> list[Finding]:
 
 
 RUNTIME_DOWN = FindingType(
-    "no-engine", Severity.ERROR, N_("{node}: `{cli}` is not responding: {problem}"), check="engine", degrades=False
+    "no-engine",
+    Severity.ERROR,
+    N_("{node}: `{cli}` is not responding: {problem}"),
+    check="engine",
+    degrades=False,
+    headline=True,
 )
+
+_LAUNCHER_FAILS = RUNTIME_DOWN.variant(
+    N_("{node}: {unit} does not start: {error}"), N_("fix that error, then run `{start}` and `{recover}`")
+)
+
+_LAUNCHER_MASKED = RUNTIME_DOWN.variant(N_("{node}: the unit {unit} is masked"), N_("run `{start}` and `{recover}`"))
+
+
+def launcher_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+    """Report a kubelet or container engine that cannot be started, with its own error."""
+    launcher = node.launcher
+    if launcher is None or not launcher.is_broken:
+        return
+    masked = launcher.state == "masked"
+    start = OnHost(survey.fleet, node.host, manual.start_unit(launcher.unit, masked=masked))
+    error = launcher.error or _("see `{command}`", command=f"systemctl status {launcher.unit}")
+    yield (_LAUNCHER_MASKED if masked else _LAUNCHER_FAILS).on(node.name, unit=launcher.unit, error=error, start=start)
+
+
+def runtime_finding(survey: Survey, node: NodeFacts) -> Finding:
+    """Return the finding for a reachable node whose container runtime does not respond."""
+    for failure in launcher_findings(survey, node):
+        return failure
+    problem = without_host(node.name, node.cli_problem.message) if node.cli_problem else _("no answer")
+    cli = runtime_of(survey.fleet, node.host).cli
+    return RUNTIME_DOWN.on(node.name, cli=cli, problem=problem, advice=engine_advice(survey, node))
+
 
 NO_INSTANCE = FindingType(
     "no-container", Severity.WARNING, N_("{node} has no etcd {noun}"), check="engine", degrades=False
@@ -87,9 +122,7 @@ def _reachable_findings(survey: Survey, node: NodeFacts) -> list[Finding]:
     found: list[Finding] = []
     name = own_name(survey, node)
     if node.cli_version is None:
-        problem = without_host(node.name, node.cli_problem.message) if node.cli_problem else _("no answer")
-        cli = runtime_of(survey.fleet, node.host).cli
-        found.append(RUNTIME_DOWN.on(node.name, cli=cli, problem=problem, advice=engine_advice(survey, node)))
+        found.append(runtime_finding(survey, node))
     elif own_container(survey, node) is None:
         advice = no_container(survey, node, needed=node.log is not None)
         found.append(NO_INSTANCE.on(node.name, noun=noun_for(survey, node), advice=advice))
@@ -269,6 +302,35 @@ def other_runtime(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
         yield UNSUPPORTED_RUNTIME.on(node.name, severity=_severity(node), runtime=runtime, supported=", ".join(KINDS))
 
 
+UNSUPPORTED_SETUP = FindingType(
+    "unsupported-setup",
+    Severity.ERROR,
+    UNSUPPORTED_ENGINE,
+    check="engine",
+    degrades=False,
+    headline=True,
+)
+
+_STATEFUL_SET = UNSUPPORTED_SETUP.variant(
+    N_("{node} runs etcd as a StatefulSet inside Kubernetes, which fleetrecover does not support")
+)
+
+
+def unsupported_findings(survey: Survey) -> Iterator[Finding]:
+    """Report the first host whose etcd is run by Kubernetes in a way that cannot be recovered."""
+    # Beside a control plane, or any trace of a member, a StatefulSet is only one of the cluster's workloads.
+    has_member = any(node.containers or node.has_member or node.api_server for node in survey.nodes)
+    for node in survey.nodes:
+        own = own_container(survey, node)
+        of_kubelet = own is not None and any(manager.code == "kubelet" for manager in managers_of(own, ()))
+        if of_kubelet or node.pod_setup is PodSetup.UNSUPPORTED_ENGINE:
+            yield UNSUPPORTED_SETUP.on(node.name)
+            return
+        if node.pod_setup is PodSetup.STATEFUL_SET and not has_member and not runs_of(survey):
+            yield _STATEFUL_SET.on(node.name)
+            return
+
+
 SUPERVISORS_UNKNOWN = FindingType(
     "managers-unknown",
     Severity.WARNING,
@@ -326,12 +388,27 @@ DATA_IN_CONTAINER = FindingType(
 )
 
 
+_DATA_NOT_FOUND = DATA_IN_CONTAINER.variant(
+    N_("{node}: no etcd process was found in {instance}, and only its start script knows the data directory"),
+    N_("start it, or set ETCD_DATA_DIR in its environment to the directory that the script uses"),
+)
+
+
+def _hides_data_directory(container: Container) -> bool:
+    """Return whether the data directory is only etcd's default, because a stopped script's settings cannot be read."""
+    config = container.config
+    return config is not None and config.scripted and "data-dir" not in config.given and container.state != "running"
+
+
 def in_container(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report a data directory that is not a mount, so that removing the container would delete it."""
     container = own_container(survey, node)
     if container is None or not container.inside:
         return
     instance = called(survey, node, container)
+    if _hides_data_directory(container):
+        yield _DATA_NOT_FOUND.on(node.name, severity=_severity(node), instance=instance)
+        return
     yield DATA_IN_CONTAINER.on(
         node.name,
         severity=_severity(node),
@@ -348,7 +425,7 @@ WRAPPER_SCRIPT = FindingType(
         "{node}: the command {script} of {instance} does not start etcd itself, and the script's effect on the data "
         "is unknown"
     ),
-    N_("fleetrecover only reads its data. Start it by hand if that is safe, or use a {noun} that runs etcd directly"),
+    N_("to let `{recover}` stop and start it, recreate the {noun} with the entrypoint `{command}`"),
     check="engine",
 )
 
@@ -356,15 +433,31 @@ WRAPPER_SCRIPT = FindingType(
 def wrapped(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report an etcd that is started by a script, whose effect on the data we cannot know."""
     container = own_container(survey, node)
-    if container is not None and container.config is not None and container.config.scripted:
-        yield WRAPPER_SCRIPT.on(
-            node.name,
-            severity=_severity(node),
-            script=repr(container.config.opaque),
-            instance=called(survey, node, container),
-            noun=noun_for(survey, node),
-        )
+    if container is None or container.config is None or not container.config.scripted:
+        return
+    config, advice = container.config, None
+    # etcd refuses a flag whose variable is set too, so only the settings that the container's environment lacks are given.
+    flags = [f"--{name}={config.given[name]}" for name in config.flags if _NEEDED_FLAG.fullmatch(name)]
+    if container.inside:
+        advice = ""  # a new container would start without the data; `in_container` has the advice
+    elif not container.running and node.log is not None and not node.damage and not current_error(node):
+        start = OnHost(survey.fleet, node.host, manual.start(runtime_of(survey.fleet, node.host).hand, container.name))
+        advice = suggest("if the script is safe to run on the existing data: `{start}`", start=start)
+    yield WRAPPER_SCRIPT.on(
+        node.name,
+        severity=_severity(node),
+        script=repr(config.opaque),
+        instance=called(survey, node, container),
+        noun=noun_for(survey, node),
+        command=join(["etcd", *flags]),
+        advice=advice,
+    )
 
+
+_NEEDED_FLAG = re.compile(
+    r"name|data-dir|wal-dir|initial-cluster|quota-backend-bytes|.*-urls|.*(?:cert|key|ca)-file|.*cert-auth|.*auto-tls"
+)
+"""A script also exports `ETCD_` variables of its own, which are no flags of etcd."""
 
 AMBIGUOUS_INSTANCE = FindingType(
     WHICH,
@@ -507,7 +600,12 @@ CRASH_LOOP_WITH_ERROR = CRASH_LOOP.variant(N_("{node}: {instance} exits{exit_cod
 
 def crash_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report an etcd that is crash-looping, or that has exited with a fatal error."""
-    own, error = own_of(survey.fleet, node), "" if node.damage else node.last_error  # the damage's finding quotes it
+    if node.launcher is not None and node.launcher.is_broken:
+        return  # etcd's log is from before the kubelet failed
+    own, error = (
+        own_of(survey.fleet, node),
+        "" if node.damage else current_error(node),
+    )  # the damage's finding quotes it
     if own is not None and (own.state == "restarting" or error):
         code = _(" (exit code {exit_code})", exit_code=own.exit_code) if own.exit_code else ""
         logs = OnHost(survey.fleet, node.host, runtime_of(survey.fleet, node.host).hand.logs(own.name))
@@ -516,4 +614,4 @@ def crash_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
         )
 
 
-RULES: tuple[Rule, ...] = (unmanageable_findings,)
+RULES: tuple[Rule, ...] = (unsupported_findings, unmanageable_findings)

@@ -1,0 +1,147 @@
+"""Reads of what etcd depends on: the kubelet or container engine that starts it, and kubeadm's certificates."""
+
+from __future__ import annotations
+
+import base64
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from fleetrecover import limits
+from fleetrecover.commands.base import Probe
+from fleetrecover.commands.evidence import MAX_CERTIFICATE, CertificateBytes, CertificateFiles
+from fleetrecover.commands.kubernetes import FIND_PROCESS
+from fleetrecover.commands.shell import join, node_script
+from fleetrecover.facts import Launcher, PodSetup
+from fleetrecover.model import Command, Result
+
+KUBEADM_DIRECTORY = "/etc/kubernetes/"
+KUBELET_CONFIG = f"{KUBEADM_DIRECTORY}kubelet.conf"
+_USERS = {
+    "pki/etcd/server.crt": "",
+    "pki/etcd/peer.crt": "",
+    "pki/etcd/healthcheck-client.crt": "",
+    "pki/apiserver.crt": "kube-apiserver",
+    "pki/apiserver-etcd-client.crt": "kube-apiserver",
+    "pki/apiserver-kubelet-client.crt": "kube-apiserver",
+    "pki/front-proxy-client.crt": "kube-apiserver",
+    "controller-manager.conf": "kube-controller-manager",
+    "scheduler.conf": "kube-scheduler",
+    "admin.conf": "",
+    "super-admin.conf": "",
+    "kubelet.conf": "",
+}
+KUBEADM_FILES = {KUBEADM_DIRECTORY + file: user for file, user in _USERS.items()}
+"""kubeadm's certificates, each with the static pod to restart after its renewal. etcd reads its own for each connection."""
+
+_LOG_LINES = 300
+"""Enough to include the error above the usage text that an older kubelet prints."""
+_ERROR = re.compile(r"^[EF]\d{4} |^Error: |^panic: |^containerd: |^failed to |^unable to |level=(?:error|fatal)")
+_LOG_HEADER = re.compile(r'^[EF]\d{4} [^\]]*\] |^time="[^"]*" level=\w+ msg=')
+
+# Field 22 of /proc/PID/stat is the start, in hundredths of a second since the boot (proc(5)).
+_STARTED = f"""{FIND_PROCESS}started() {{
+  process=$(host_process "$1")
+  [ -n "$process" ] || return 0
+  awk '/^btime / {{ boot = $2 }} FILENAME != "/proc/stat" {{ printf "%.0f\\n", boot + int($22 / 100) + 1 }}' \\
+    /proc/stat "$process/stat" 2>/dev/null
+}}
+"""
+"""`started NAME` prints when a process started, in epoch seconds and never too early; nothing if there is none."""
+
+
+def launcher(units: Sequence[str]) -> Probe[Launcher | None]:
+    """Read the state and the last error of the first of these systemd units that the host has; None if it has none."""
+    script = node_script(
+        "unit-state.sh", FR_UNITS=" ".join(units), FR_SECONDS=int(limits.JUST_STARTED), FR_LINES=_LOG_LINES
+    )
+
+    def parse(result: Result) -> Launcher | None:
+        first, *log = result.text.strip().split("\n")
+        unit, __, state = first.partition(" ")
+        if unit not in units:
+            return None
+        return Launcher(unit, state, _last_error(state, log))
+
+    return Probe(Command("launcher", script, timeout=limits.PEEK + limits.JUST_STARTED), parse)
+
+
+def _last_error(state: str, log: Sequence[str]) -> str:
+    """Return the error with which a unit has exited, or with which a running kubelet has failed to start etcd's pod."""
+    errors = [line for line in log if _ERROR.search(line)]
+    if state == "failing":
+        errors = errors or list(log)
+    elif state == "running":
+        # A back-off only follows from etcd's own exits.
+        about_etcd = [line for line in errors if "Error syncing pod" in line and "kube-system/etcd-" in line]
+        errors = [line for line in about_etcd[-1:] if "CrashLoopBackOff" not in line]
+    else:
+        return ""
+    if not errors:
+        return ""
+    line = _LOG_HEADER.sub("", errors[-1])
+    if structured := re.search(r' err="((?:[^"\\]|\\.)*)', line):
+        line = structured[1]
+    return re.sub(r'\\+"', '"', line).strip()[:300]
+
+
+def pod_setup() -> Probe[PodSetup | None]:
+    """Read how the host's kubelet runs an etcd; None if it runs none."""
+
+    def parse(result: Result) -> PodSetup | None:
+        return next((each for each in PodSetup if each == result.text.strip()), None)
+
+    return Probe(Command("pod-setup", node_script("kubernetes-etcd.sh"), timeout=limits.PEEK), parse)
+
+
+def changed_since_start(files: Sequence[str], started: float | None = None) -> Probe[bool]:
+    """Read whether one of the files has changed since etcd `started` (epoch seconds), or else since its process did."""
+    start = "$(started etcd)" if started is None else int(started)
+    # The inode's time also shows a file that was moved or copied into place with its old modification time.
+    script = (
+        f"{_STARTED}start={start}\n"
+        f"for at in $(stat -L -c %Z -- {join(files)} 2>/dev/null); do\n"
+        '  if [ "$at" -gt "${start:-$at}" ] && [ "$at" -le "$(date +%s)" ]; then echo changed; fi\n'
+        "done\n"
+    )
+    return Probe(Command("changed-files", script, timeout=limits.PEEK), lambda result: "changed" in result.text)
+
+
+@dataclass(frozen=True)
+class KubeadmCertificates:
+    """A host's certificates from kubeadm. `outdated` are the static pods that were last started before a renewal."""
+
+    files: tuple[CertificateBytes, ...]
+    outdated: tuple[str, ...]
+
+
+def kubeadm_certificates() -> Probe[KubeadmCertificates]:
+    """Read the certificates of kubeadm's control plane, without their keys."""
+    components = dict.fromkeys(filter(None, KUBEADM_FILES.values()))
+    script = _STARTED + node_script(
+        "kubeadm-certificates.sh",
+        FR_FILES=" ".join(KUBEADM_FILES),
+        FR_COMPONENTS=" ".join(components),
+        FR_MOST=MAX_CERTIFICATE,
+    )
+    return Probe(Command("kubeadm-certificates", script, timeout=limits.PEEK), _parse_certificates)
+
+
+def _parse_certificates(result: Result) -> KubeadmCertificates:
+    files, written, started, now = [], {}, {}, 0
+    for line in result.text.splitlines():
+        match line.split():
+            case ["file", path, at, pem] if path in KUBEADM_FILES:
+                files.append(CertificateBytes(CertificateFiles(path, "", ""), base64.b64decode(pem), b"", None))
+                written[path] = int(at)
+            case ["started", name, at]:
+                started[name] = int(at)
+            case ["now", at]:
+                now = int(at)
+    outdated = []
+    for path, modified in written.items():
+        name = KUBEADM_FILES[path]
+        # A time in the future comes from a wrong clock, and no restart would ever be later.
+        if name in started and started[name] < modified <= now and name not in outdated:
+            outdated.append(name)
+    return KubeadmCertificates(tuple(files), tuple(outdated))

@@ -1,0 +1,172 @@
+"""Why members with intact data have no leader: they are stopped, fail to start, or cannot talk to each other.
+
+None of these causes is in the data, so no advice here offers a reset.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from itertools import combinations
+
+from fleetrecover.cluster.instances import own_container
+from fleetrecover.cluster.members import ClusterMember, quorum, voting
+from fleetrecover.cluster.obstacles import current_error, is_removed_cause
+from fleetrecover.cluster.placement import can_elect
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
+from fleetrecover.diagnosis.rules.certificates import WRONG_CA
+from fleetrecover.facts import AWAITS_QUORUM, Certificate, NodeFacts, PeerPort, Survey
+from fleetrecover.language import N_, _, counted, joined, ngettext
+from fleetrecover.runtime import runtime_of
+
+EXITS = FindingType("etcd-exits", Severity.ERROR, N_("{node}: etcd exits on intact data: {error}"), waits=True)
+
+NOT_LAUNCHED = EXITS.variant(N_("{node}: {launcher} cannot start etcd: {error}"))
+
+
+def failed_start_finding(survey: Survey, node: NodeFacts) -> Finding | None:
+    """Return the error of the last attempt to start a node's etcd, unless its cause is known to be gone."""
+    own = own_container(survey, node)
+    if node.launcher is not None and node.launcher.error and not is_removed_cause(node, node.launcher.error):
+        return NOT_LAUNCHED.on(node.name, launcher=node.launcher.unit, error=node.launcher.error)
+    if own is not None and own.error and not own.running and not is_removed_cause(node, own.error):
+        return NOT_LAUNCHED.on(node.name, launcher=runtime_of(survey.fleet, node.host).name, error=own.error[:400])
+    error = current_error(node)
+    return EXITS.on(node.name, error=error) if error else None
+
+
+def why_not_started(survey: Survey, known: Sequence[ClusterMember], ready: Sequence[str]) -> str:
+    """Describe the members on the hosts `ready`, which have intact data and no known error."""
+    nodes = [survey.node(name) for name in ready]
+    if outdated := [node.name for node in nodes if node.runs_with_old_ca]:
+        return _("etcd on {hosts} still runs with a CA that has been replaced", hosts=", ".join(outdated))
+    running = [node.name for node in nodes if node.up]
+    if can_elect(survey, known, running):
+        return _("etcd runs with intact data on {hosts}, but has elected no leader", hosts=", ".join(running))
+    down = [node for node in nodes if not node.up]
+    if unattended := [node.name for node in down if node.launcher is not None and node.launcher.state == "stopped"]:
+        return _("the kubelet is stopped on {hosts}", hosts=", ".join(unattended))
+    if looping := [node.name for node in down if _fails_silently(survey, node)]:
+        return _("etcd does not stay up on {hosts}, although its data is intact", hosts=", ".join(looping))
+    stopped = ngettext(
+        "{count} of {voters} has intact data and can simply be started: {ready}",
+        "{count} of {voters} have intact data and can simply be started: {ready}",
+        len(down),
+        count=len(down),
+        voters=counted(len(voting(known)), "voter"),
+        ready=", ".join(node.name for node in down),
+    )
+    if running:
+        return _("etcd runs only on {hosts}; {stopped}", hosts=", ".join(running), stopped=stopped)
+    return stopped
+
+
+def _fails_silently(survey: Survey, node: NodeFacts) -> bool:
+    own = own_container(survey, node)
+    return own is not None and own.state == "restarting" and not node.last_error
+
+
+PEERS_BLOCKED = FindingType(
+    "peers-blocked",
+    Severity.ERROR,
+    N_("the members cannot connect to each other at {addresses}"),
+    N_(
+        "their data is intact. Check that the hosts still have these addresses, and allow them in the firewalls and "
+        "routes between the hosts. Then run `{recover}`"
+    ),
+    check="ports",
+    headline=True,
+)
+
+DIFFERENT_CAS = WRONG_CA.variant(
+    N_("the members trust different CAs: {sides}"),
+    N_("put the same CA in {path} on every host, with certificates that it has issued. Then run `{recover}`"),
+)
+
+_FOREIGN_ISSUER = DIFFERENT_CAS.variant(
+    N_("the peer certificate of {hosts} was issued by a different CA than the members trust")
+)
+
+
+def separation_finding(survey: Survey, known: Sequence[ClusterMember], ready: Sequence[str]) -> Finding | None:
+    """Return a finding if the members on the hosts `ready` are a quorum, but too few of them can talk to each other."""
+    nodes, needed = [survey.node(name) for name in ready], quorum(len(voting(known)))
+    if len(nodes) < needed:
+        return None
+    if _most_votes(survey, nodes, _are_cut_off) < needed:
+        addresses = set()
+        for one, other in combinations(nodes, 2):
+            for port in filter(None, (_closed_port(survey, one, other), _closed_port(survey, other, one))):
+                addresses.add(f"{port.address}:{port.port}")
+        return PEERS_BLOCKED.on(None, addresses=", ".join(sorted(addresses)))
+    if _most_votes(survey, nodes, _distrust) < needed:
+        return _authority_finding(survey, nodes)
+    return None
+
+
+def _most_votes(
+    survey: Survey, nodes: Sequence[NodeFacts], are_apart: Callable[[Survey, NodeFacts, NodeFacts], bool]
+) -> int:
+    votes = {node.name: 1 for node in nodes}
+    for one, other in combinations(nodes, 2):
+        if not are_apart(survey, one, other):
+            votes[one.name] += 1
+            votes[other.name] += 1
+    return max(votes.values())
+
+
+def _are_cut_off(survey: Survey, one: NodeFacts, other: NodeFacts) -> bool:
+    # One direction is enough for etcd: a member both sends and receives over connections that it has opened.
+    return _closed_port(survey, one, other) is not None and _closed_port(survey, other, one) is not None
+
+
+def _closed_port(survey: Survey, source: NodeFacts, target: NodeFacts) -> PeerPort | None:
+    """Return the peer port of `target` if something between the hosts keeps `source` from connecting to it."""
+    port = next((each for each in source.ports if each.name == target.name), None)
+    own = own_container(survey, target)
+    if port is None or own is None:
+        return None
+    # The probe ran on the host, where the names and addresses of a container network mean nothing.
+    if own.network != "host" and port.address != target.host.address:
+        return None
+    waits = target.status_problem is not None and target.status_problem.kind == AWAITS_QUORUM
+    listens = target.status is not None or waits
+    if port.answer == "silent" or (port.answer == "refused" and listens):
+        return port
+    return None
+
+
+def _peer_certificate(survey: Survey, node: NodeFacts) -> Certificate | None:
+    """Return the node's peer certificate, if it and its CA could be read."""
+    own = own_container(survey, node)
+    if own is None or own.spec is None or own.config is None or not own.config.peer_cert_file:
+        return None
+    path = runtime_of(survey.fleet, node.host).on_host(own.spec, own.config.peer_cert_file)
+    # The entry for clients comes first, and may have the same certificate with another CA.
+    found = next((each for each in reversed(node.certificates) if each.path == path), None)
+    return found if found is not None and found.authorities else None
+
+
+def _distrust(survey: Survey, one: NodeFacts, other: NodeFacts) -> bool:
+    first, second = _peer_certificate(survey, one), _peer_certificate(survey, other)
+    if first is None or second is None:
+        return False
+    if first.authorities == second.authorities:
+        return first.ca_matches is False or second.ca_matches is False
+    return set(first.authorities).isdisjoint(second.authorities)
+
+
+def _authority_finding(survey: Survey, nodes: Sequence[NodeFacts]) -> Finding:
+    trusting: dict[tuple[str, ...], list[str]] = {}
+    foreign, path = [], ""
+    for node in nodes:
+        certificate = _peer_certificate(survey, node)
+        if certificate is None:
+            continue
+        path = certificate.ca
+        trusting.setdefault(certificate.authorities, []).append(node.name)
+        if certificate.ca_matches is False:
+            foreign.append(node.name)
+    if len(trusting) == 1:
+        return _FOREIGN_ISSUER.on(None, hosts=", ".join(foreign), path=path)
+    sides = [_("{subject} on {hosts}", subject="+".join(keys), hosts=", ".join(on)) for keys, on in trusting.items()]
+    return DIFFERENT_CAS.on(None, sides=joined("; ", sides), path=path)

@@ -1,0 +1,32 @@
+"""The kubelet's own error, and which static pods were started before their certificates were renewed."""
+
+import pytest
+
+from fleetrecover.commands import causes
+from fleetrecover.model import Result
+
+SYNC = 'E0102 03:04:05.6 7 pod_workers.go:1] "Error syncing pod, skipping" err="{}" pod="kube-system/etcd-node1"'
+
+
+def parsed(probe, *lines):
+    return probe.parse(Result(probe.command, 0, "\n".join(lines).encode(), b""))
+
+
+@pytest.mark.parametrize(
+    ("state", "log", "error"),
+    [
+        ("failing", ['E0102 03:04:05.6 7 run.go:7] "command failed" err="no \\"swap\\""'], 'no "swap"'),
+        ("failing", ["Error: unknown flag: --old", "Usage:", "  kubelet [flags]"], "Error: unknown flag: --old"),
+        ("stopped", ["Error: long ago"], ""),
+        ("running", [SYNC.format("ErrImagePull"), "E0102 03:04:05.6 7 a.go:1] no node"], "ErrImagePull"),
+        ("running", [SYNC.format("ErrImagePull"), SYNC.format("CrashLoopBackOff")], ""),
+    ],
+)
+def test_the_error_that_keeps_etcd_down(state, log, error):
+    assert parsed(causes.launcher(["kubelet"]), f"kubelet {state}", *log).error == error
+
+
+@pytest.mark.parametrize(("written", "outdated"), [(100, ()), (150, ("kube-scheduler",)), (999, ())])
+def test_only_a_renewal_between_the_start_and_now_calls_for_a_restart(written, outdated):
+    lines = (f"file /etc/kubernetes/scheduler.conf {written} AAAA", "started kube-scheduler 100", "now 200")
+    assert parsed(causes.kubeadm_certificates(), *lines).outdated == outdated

@@ -1,0 +1,373 @@
+"""Outages whose cause is outside etcd's data: from `init`, by the printed commands alone, to every key served."""
+
+from __future__ import annotations
+
+import base64
+import re
+import shlex
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+
+import pytest
+import yaml
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+
+from fleetrecover.lab import control_plane, kubeadm, pki, pods, rke, systemd, workload
+from fleetrecover.lab.client import Client
+from fleetrecover.lab.system import wait_until
+from fleetrecover.runtime import manual
+from tests.e2e.advice import types
+from tests.e2e.conftest import ELECTION
+from tests.e2e.newcomer import (
+    Newcomer,
+    newcomer_fixture,  # noqa: F401 - pytest finds the fixture by its name
+)
+
+pytestmark = pytest.mark.lab
+
+KUBEADM = {"runtime": "static-pod", "kubernetes_version": "1.34.3"}
+
+
+def with_a_past(lab):
+    client = lab.client()
+    client.fill("/k/gone/", 20)
+    client.delete("/k/gone/")
+    keys = client.fill("/k/old/", 100)
+    client.compact()
+    return keys | client.fill("/k/new/", 100)
+
+
+def assert_served(lab, keys, client=None):
+    client = client or lab.client()
+    for host in lab.hosts:
+        assert client.verify(keys, host.name).whole
+        client.put("/after", host.name, host.name)
+
+
+def assert_cause(screen, *parts):
+    for part in parts:
+        assert part in screen.headline
+    assert not re.search(r"simply be started|--survivor|will rese|docker stop", screen.text)
+
+
+def everywhere(lab, script):
+    for host in lab.hosts:
+        lab.shell(host.name, script)
+
+
+def await_log(lab, command, text):
+    wait_until(lambda: text in lab.shell("etcd1", f"{command} 2>&1 || true"), f"{text!r} in the log", 180, 0.5)
+
+
+@pytest.mark.parametrize("target", ["REJECT", pytest.param("DROP", marks=pytest.mark.slow)])
+def test_peers_behind_a_firewall(fleet, tmp_path, target):
+    lab, _ = fleet(3)
+    operator, keys = Newcomer(lab, tmp_path), with_a_past(lab)
+    try:
+        with lab.client().writer(prefix="/k/load/", threads=2) as writer:
+            writer.wait_for(50)
+            everywhere(lab, f"iptables -A INPUT -p tcp --dport 2380 -j {target}")
+        keys |= writer.stop()
+        screen = operator.begin()
+        assert_cause(screen, "cannot connect to each other", *(f"{host.address}:2380" for host in lab.hosts))
+    finally:
+        everywhere(lab, "iptables -F INPUT")
+    operator.follow(screen)
+    assert_served(lab, keys)
+
+
+def log_to_the_journal(lab, unit):
+    """As on a real host. The lab's own units log to files, and the kernel's log and auditing are this machine's."""
+    lab.write("etcd1", "/etc/systemd/journald.conf", b"[Journal]\nStorage=volatile\nReadKMsg=no\nAudit=\n")
+    lab.write("etcd1", "/run/journald.unit", JOURNALD)
+    lab.shell(
+        "etcd1",
+        f"cd {systemd.SETTINGS}; rm systemd-journald.socket; mv /run/journald.unit systemd-journald.service;"
+        f"sed -i /^Standard/d {unit}.service; systemctl daemon-reload; systemctl start systemd-journald",
+    )
+
+
+JOURNALD = b"""[Unit]
+DefaultDependencies=no
+Requires=systemd-journald.socket
+[Service]
+Type=notify
+ExecStart=/lib/systemd/systemd-journald
+StandardOutput=null
+"""
+
+
+@pytest.mark.slow
+@types(manual.start_unit)
+def test_a_kubelet_that_fails_is_masked_or_is_stopped(newcomer):
+    lab, operator = newcomer(1, "3.5.16", **KUBEADM)
+    keys = with_a_past(lab)
+    log_to_the_journal(lab, "kubelet")
+    lab.shell("etcd1", "mv /var/lib/kubelet/config.yaml /root/; systemctl restart kubelet")
+    lab.kill_etcd("etcd1")
+    screen = operator.begin()
+    assert_cause(screen, "kubelet does not start", "/var/lib/kubelet/config.yaml")
+    assert operator.type("fleetrecover recover").code == 20
+    lab.shell("etcd1", "mv /root/config.yaml /var/lib/kubelet/")
+    follow_until_etcd_is_back(operator, screen)
+    assert_served(lab, keys)
+
+    lab.shell("etcd1", f"mv {systemd.SETTINGS}/kubelet.service /run/systemd/system/; systemctl daemon-reload")
+    for verb, cause in (("mask --now", "kubelet is masked"), ("stop", "the kubelet is stopped on")):
+        lab.shell("etcd1", f"systemctl {verb} kubelet")
+        lab.kill_etcd("etcd1")
+        screen = operator.type("fleetrecover diagnose")
+        assert_cause(screen, cause)
+        follow_until_etcd_is_back(operator, screen)
+        assert_served(lab, keys)
+
+
+def follow_until_etcd_is_back(operator, screen):
+    """If the kubelet starts etcd before `recover` does, that only reports the API server, which is still reconnecting."""
+    for line in screen.commands:
+        last = operator.type(line)
+        assert last.code == 0 or "etcd is healthy, but Kubernetes needs attention" in last.text
+
+
+@pytest.mark.slow
+def test_a_containerd_that_does_not_start(newcomer):
+    lab, operator = newcomer(1, "3.5.16", runtime="static-pod")
+    keys = with_a_past(lab)
+    lab.shell("etcd1", "echo '[broken' >>/etc/containerd/config.toml")
+    lab.power_off("etcd1")
+    lab.power_on("etcd1")
+    screen = operator.begin()
+    assert_cause(screen, "containerd does not start", "toml")
+    lab.shell("etcd1", "sed -i '$d' /etc/containerd/config.toml")
+    operator.follow(screen)
+    assert_served(lab, keys)
+
+
+@pytest.mark.slow
+def test_a_full_disk_is_no_longer_quoted_once_it_has_room(newcomer):
+    lab, operator = newcomer(1, "3.5.16")
+    keys = with_a_past(lab)
+    lab.shell(
+        "etcd1",
+        "docker update --restart=no etcd; docker stop etcd; cd /var/lib; mv etcd/member .;"
+        "mount -t tmpfs -o size=400m,mode=700 data etcd; mv member etcd/; docker start etcd",
+    )
+    lab.wait_healthy()
+    lab.shell("etcd1", "cat /dev/zero >/var/lib/etcd/filler || true")
+    with lab.client().writer(prefix="/k/load/", threads=1, size=50_000) as writer:
+        lab.shell("etcd1", "docker wait etcd")
+    keys |= writer.stop()
+    await_log(lab, "docker logs etcd", "no space left on device")
+    assert_cause(operator.begin(), "no space is left")
+    lab.shell("etcd1", "rm /var/lib/etcd/filler")
+    screen = operator.type("fleetrecover diagnose")
+    assert "no space" not in screen.text
+    operator.follow(screen)
+    assert_served(lab, keys)
+
+
+def trust(lab, authority):
+    """Give the test's own client a certificate of that CA."""
+    pair, tls = authority.issue("client", [], []), lab.directory / "pki"
+    (tls / "kube-ca.pem").write_bytes(authority.certificate)
+    (tls / "client.pem").write_bytes(pair.certificate)
+    (tls / "client-key.pem").write_bytes(pair.key)
+
+
+def certify(lab, spec, authority):
+    pair = authority.issue(spec.certificate, [spec.address, "127.0.0.1"], [spec.hostname, "localhost"])
+    files = {"kube-ca": authority.certificate, spec.certificate: pair.certificate, f"{spec.certificate}-key": pair.key}
+    for name, content in files.items():
+        lab.write(spec.name, f"{rke.SSL}/{name}.pem", content, "600")
+    if spec.runtime == "static-pod":
+        lab.shell(spec.name, pods.certificates(spec))
+
+
+@pytest.mark.slow
+def test_members_that_trust_different_cas(newcomer):
+    lab, operator = newcomer(3, "3.5.16")
+    keys, authority = with_a_past(lab), pki.Authority()
+    for spec, its_own in zip(lab.state.hosts[1:], (authority, pki.Authority()), strict=True):
+        certify(lab, spec, its_own)
+        lab.shell(spec.name, "docker restart etcd")
+    screen = operator.begin()
+    assert_cause(screen, "trust different CAs")
+    for spec in lab.state.hosts[::2]:
+        certify(lab, spec, authority)
+    trust(lab, authority)
+    operator.follow(screen)
+    assert_served(lab, keys)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("runtime", "restarted"), [("docker", 0), ("docker", 2), ("static-pod", 0)])
+def test_members_that_run_with_the_old_ca_are_restarted(newcomer, runtime, restarted):
+    lab, operator = newcomer(3, "3.5.16", runtime=runtime)
+    keys, authority = with_a_past(lab), pki.Authority()
+    old = "[ $(ps -o etimes= -C etcd) -ge 3 ]"  # the times of files and processes are compared in whole seconds
+    everywhere(lab, f"until {old}; do sleep 0.5; done")
+    for spec in lab.state.hosts:
+        certify(lab, spec, authority)
+    trust(lab, authority)
+    for spec in lab.state.hosts[:restarted]:
+        lab.shell(spec.name, "docker restart etcd")
+    screen = operator.begin()
+    assert_cause(screen, "replaced")
+    operator.follow(screen)
+    assert_served(lab, keys)
+
+
+def change_address(lab, name, old, new):
+    lab.shell(name, f"ip addr del {old}/24 dev eth0; ip addr add {new}/24 dev eth0")
+    known = lab.directory / "known_hosts"
+    known.write_text(known.read_text().replace(f"{old} ", f"{new} "))
+
+
+def moved(spec):
+    network, _, host = spec.address.rpartition(".")
+    return replace(spec, address=f"{network}.{int(host) + 100}")
+
+
+@pytest.mark.slow
+def test_a_kubeadm_host_with_another_address(newcomer):
+    lab, operator = newcomer(1, "3.5.16", runtime="static-pod")
+    keys, old = with_a_past(lab), lab.state.hosts[0]
+    new, authority = moved(old), pki.Authority()
+    change_address(lab, "etcd1", old.address, new.address)
+    lab.kill_etcd("etcd1")
+    await_log(lab, "cat /var/log/pods/*/etcd/*.log", "cannot assign requested address")
+    screen = operator.begin(new.address)
+    assert_cause(screen, old.address, "no longer has")
+    certify(lab, new, authority)
+    trust(lab, authority)
+    lab.shell("etcd1", f"sed 's/{old.address}:/{new.address}:/g' {pods.MANIFEST} >/root/m; mv /root/m {pods.MANIFEST}")
+    operator.follow(screen)
+    assert_served(lab, keys, Client({"etcd1": new.address}, lab.tls))
+
+
+@pytest.mark.slow
+def test_all_hosts_have_other_addresses_and_containers_made_for_them(newcomer):
+    lab, operator = newcomer(3, "3.5.30")
+    keys, authority = with_a_past(lab), pki.Authority()
+    hosts = [moved(spec) for spec in lab.state.hosts]
+    everywhere(lab, "docker rm -f etcd")
+    for old, new in zip(lab.state.hosts, hosts, strict=True):
+        change_address(lab, old.name, old.address, new.address)
+        certify(lab, new, authority)
+        lab.shell(new.name, shlex.join(rke.etcd_run(new, hosts, lab.version, election=ELECTION)))
+    trust(lab, authority)
+    screen = operator.begin(hosts[0].address)
+    assert "address" in screen.headline
+    operator.follow(screen)
+    assert_served(lab, keys, Client({spec.name: spec.address for spec in hosts}, lab.tls))
+
+
+ISSUERS = {
+    **dict.fromkeys(("pki/etcd/server.crt", "pki/etcd/peer.crt", "pki/etcd/healthcheck-client.crt"), "etcd/ca"),
+    "pki/apiserver-etcd-client.crt": "etcd/ca",
+    "pki/front-proxy-client.crt": "front-proxy-ca",
+    **dict.fromkeys(("pki/apiserver.crt", "pki/apiserver-kubelet-client.crt"), "ca"),
+    **dict.fromkeys(("controller-manager.conf", "scheduler.conf", "admin.conf", "super-admin.conf"), "ca"),
+    "kubelet.conf": "ca",
+}
+
+
+def ending_at(end, pem, key):
+    """Return the same certificate, with another end."""
+    old = x509.load_pem_x509_certificate(pem)
+    builder = x509.CertificateBuilder(
+        old.issuer, old.subject, old.public_key(), old.serial_number, end - timedelta(365), end, list(old.extensions)
+    )
+    signed = builder.sign(serialization.load_pem_private_key(key, None), hashes.SHA256())
+    return signed.public_bytes(serialization.Encoding.PEM)
+
+
+def issue_by_kubeadm(lab, seconds):
+    """Have kubeadm issue all certificates, and move their end to so many seconds from now. Return that time."""
+    authority = pki.Authority("etcd-ca")
+    trust(lab, authority)
+    lab.shell("etcd1", "cd /etc/kubernetes; rm -r ssl pki/etcd/* pki/apiserver* pki/front-proxy* *.conf")
+    lab.write("etcd1", f"{pods.PKI}/ca.crt", authority.certificate)
+    lab.write("etcd1", f"{pods.PKI}/ca.key", authority.key, "600")
+    for phase in ("certs all", "kubeconfig all"):
+        lab.shell("etcd1", f"kubeadm init phase {phase} --config {kubeadm.CONFIG}")
+    root, end = lab.host("etcd1").path("/etc/kubernetes"), datetime.now(UTC) + timedelta(seconds=seconds)
+    for name, issuer in ISSUERS.items():
+        file, key = root / name, (root / f"pki/{issuer}.key").read_bytes()
+        if name.endswith(".crt"):
+            file.write_bytes(ending_at(end, file.read_bytes(), key))
+            continue
+        old = yaml.safe_load(file.read_text())["users"][0]["user"]["client-certificate-data"]
+        new = base64.b64encode(ending_at(end, base64.b64decode(old), key)).decode()
+        file.write_text(file.read_text().replace(old, new))
+    return end
+
+
+@pytest.mark.slow
+@types(manual.kubeadm_renew_certificates, manual.kubeadm_renew_kubelet)
+@pytest.mark.parametrize("seconds", [pytest.param(45, id="while-running"), pytest.param(-3600, id="while-powered-off")])
+def test_kubeadms_certificates_expire(newcomer, seconds):
+    lab, operator = newcomer(1, "3.5.16", **KUBEADM)
+    keys = with_a_past(lab)
+    workload.deploy(lab, "before")
+    end = issue_by_kubeadm(lab, seconds)
+    lab.flush()
+    lab.power_off("etcd1")
+    lab.power_on("etcd1")
+    await_log(lab, "ps -e", "kube-controller")
+    wait_until(lambda: datetime.now(UTC) > end, "the certificates to expire", 120, 1)
+    screen = operator.begin()
+    assert_cause(screen, "expired", *ISSUERS)
+    assert "rke" not in screen.text.lower()
+    assert "not ready" not in operator.follow(screen).text
+    assert control_plane.client(lab.state).is_ready()
+    assert_served(lab, keys)
+    workload.deploy(lab, "after")  # it gets its pods only from a controller manager with the new certificate
+    assert workload.stored(lab, "deployments") == {"before", "after"}
+    assert operator.type("fleetrecover diagnose").code == 0
+
+
+@pytest.mark.slow
+def test_a_login_without_root_is_told_the_command_with_sudo(newcomer):
+    lab, operator = newcomer(1, "3.5.16")
+    refused = operator.type(f"fleetrecover init --from ops@{lab.hosts[0].address} --cluster prod")
+    assert refused.code == 3
+    assert "Cluster prod: healthy" in operator.follow(operator.follow(refused)).headline
+
+
+@pytest.mark.slow
+def test_an_unknown_host_key_and_its_advice_are_printed_once(newcomer):
+    lab, operator = newcomer(3, "3.5.16")
+    known = lab.directory / "known_hosts"
+    known.write_text("".join(known.read_text().splitlines(keepends=True)[:2]))
+    screen = operator.begin()
+    assert (screen.text.count("SHA256:"), screen.text.count("ssh-keyscan")) == (1, 1)
+
+
+@pytest.mark.slow
+def test_what_is_not_supported_is_said_by_init_and_diagnose(newcomer):
+    """The lab has no scheduler and no cri-dockerd, so the labels and directories of their pods are made by hand."""
+    lab, operator = newcomer(1, "3.5.16")
+    spec = lab.state.hosts[0]
+    docker, run, *options = rke.etcd_run(spec, [spec], lab.version, election=ELECTION)
+
+    def run_pod(namespace, name, uid):
+        labels = {"namespace": namespace, "name": name, "uid": uid}
+        given = [f"--label=io.kubernetes.pod.{key}={value}" for key, value in labels.items()]
+        line = shlex.join([docker, run, *given, *options]).replace("--name=etcd ", f"--name=k8s_etcd_{name} ")
+        line = line.replace("=/var/lib/etcd:", f"=/var/lib/{name}:")
+        lab.shell("etcd1", f"docker rm -f $(docker ps -aq); rm -rf /var/lib/etcd; {line}")
+        lab.shell("etcd1", f"mkdir -p /var/log/pods/{namespace}_{name}_{uid}/etcd")
+        lab.wait_healthy()
+
+    init = f"fleetrecover init --from root@{spec.address} -o -"
+    run_pod("kube-system", "etcd-node1", "5f" * 16)
+    assert "kubeadm on Docker" in operator.type(init).text
+    assert "kubeadm on Docker" in operator.begin().text
+    lab.shell("etcd1", "docker stop k8s_etcd_etcd-node1")
+    assert_cause(operator.type("fleetrecover diagnose"), "kubeadm on Docker")
+    run_pod("shop", "etcd-0", "0b7e3c1a-9d2f-4c55-8a10-3e6f5d4c2b1a")
+    refused = operator.type(init)
+    assert refused.code == 3 and "StatefulSet" in refused.text
+    assert_cause(operator.type("fleetrecover diagnose"), "StatefulSet")
