@@ -16,6 +16,7 @@ from fleetrecover.commands import (
     activity,
     bump,
     busy,
+    causes,
     containers,
     distributions,
     election,
@@ -137,6 +138,7 @@ def _containers() -> Iterator[Made]:
     yield "cli_version", c.cli_version("docker")
     yield "cli_version of podman", c.cli_version("/usr/bin/podman")
     yield "container_logs", c.container_logs("docker", "etcd")
+    yield "etcd_process", c.etcd_process("c" * 64)
     yield "container_state", c.container_state("docker", "etcd")
     yield "containers", c.containers("docker", "etcd")
     yield "engine_info", c.engine_info("docker")
@@ -191,6 +193,10 @@ def _evidence() -> Iterator[Made]:
         yield f"kept_files{odd}", evidence.kept_files("/d/member", wal)
         yield f"made{odd}", evidence.made("/d/member", wal)
         yield f"signs{odd}", evidence.signs("/d/member", wal)
+    yield "launcher", causes.launcher(["crio", "containerd"])
+    yield "pod_setup", causes.pod_setup()
+    yield "changed_since_start", causes.changed_since_start(["/ca.pem", SHELL_ODD], None)
+    yield "kubeadm_certificates", causes.kubeadm_certificates()
     yield "local_addresses", evidence.local_addresses()
     yield "other_databases", evidence.other_databases("/d", ["/m", SHELL_ODD])
     yield "ports", evidence.ports([("n1", "10.0.0.1", 2380), ("n2", "::1", 2380)])
