@@ -33,6 +33,7 @@ from fleetrecover.snapshots.listing import bucket_problem, list_snapshots
 from fleetrecover.snapshots.reach import history_reach
 from fleetrecover.snapshots.store import ContentCache
 from fleetrecover.survey.reader import NodeReader
+from fleetrecover.util.files import is_directory
 
 AT_ONCE = 8
 """The number of clusters checked in parallel. Each also queries its own hosts in parallel."""
@@ -133,7 +134,7 @@ def check_many(
     Only the row is retained for a finished cluster, so at most `at_once` reports are in memory. An invalid inventory or
     an unexpected exception becomes that cluster's row. Raises InputError if there is no inventory.
     """
-    if not directory.is_dir():
+    if not is_directory(directory):
         raise InputError(_("--all {directory}: there is no such directory", directory=directory))
     paths = sorted(path for path in directory.iterdir() if path.suffix.lower() == ".toml")
     if not paths:

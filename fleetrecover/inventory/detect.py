@@ -18,6 +18,7 @@ from fleetrecover.inventory.from_rke import config_of, from_rke, refuse_rancher
 from fleetrecover.inventory.loader import check_value
 from fleetrecover.inventory.spelling import nearest, passed_over
 from fleetrecover.language import _, formatted
+from fleetrecover.util.files import is_directory
 
 NODES, NO_WORD = "nodes", _("not an RKE key")
 DOCUMENTS = (".yml", ".yaml", ".json", ".rkestate")
@@ -64,7 +65,7 @@ def _line_with(value: str, path: Path) -> tuple[Path, str] | None:
 
 def _document(path: Path) -> Mapping[str, Any] | None:
     """The file as a document of tables; None for a directory, and for a file that is not meant to be one."""
-    if path.is_dir():
+    if is_directory(path):
         return None
     text = read_text(path)
     begins = text.lstrip()[:1]

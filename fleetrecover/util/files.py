@@ -5,12 +5,21 @@ from __future__ import annotations
 import codecs
 import errno
 import os
+import stat
 import tempfile
 from pathlib import Path
 
 from fleetrecover import bounds
 from fleetrecover.errors import InputError
 from fleetrecover.language import _
+
+
+def is_directory(path: Path) -> bool:
+    """Return whether `path` is a directory. Raises OSError if it may not be looked at, unlike `is_dir` of Python 3.14."""
+    try:
+        return stat.S_ISDIR(path.stat().st_mode)
+    except (FileNotFoundError, NotADirectoryError):
+        return False
 
 
 def read_bytes(path: Path, limit: int) -> bytes:

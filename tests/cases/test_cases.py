@@ -25,10 +25,10 @@ def command(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.mark.lab
 @pytest.mark.parametrize("kind", KINDS)
-@pytest.mark.parametrize("part", [0, *(pytest.param(each, marks=pytest.mark.slow) for each in (1, 2))])
+@pytest.mark.parametrize("part", [0, *(pytest.param(each, marks=pytest.mark.slow) for each in (1, 2, 3, 4))])
 def test_what_is_right_for_each(command: Path, kind: str, part: int) -> None:
-    """`make test` tries a third of the cases: each command is a process of its own, each node an sshd."""
-    names = sorted(path.parent.name for path in HERE.glob(f"{kind}-*/case.json"))[part::3]
+    """`make test` tries a fifth of the cases: each command is a process of its own, each node an sshd."""
+    names = sorted(path.parent.name for path in HERE.glob(f"{kind}-*/case.json"))[part::5]
     if not names:
         pytest.skip(f"there are too few cases of {kind}")
     done = subprocess.run(

@@ -50,7 +50,7 @@ REFUSED = {
     "deep.toml": (INVENTORY, "a = " + "[" * 600 + "]" * 600, "nested too deeply"),
     "dotted.toml": (INVENTORY, "a." * 100_000 + "a = 1", "nested too deeply"),
     "number.toml": (INVENTORY, "a = " + "9" * 5000, "digits"),
-    "plan.json": (PLAN, "[" * 5000, "nested too deeply"),
+    "plan.json": (PLAN, "[" * 5000 + "]" * 5000, "nested too deeply"),
     "survey.json": (SURVEY, "[" * 500 + "]" * 500, "nested too deeply"),
     "comment.ini": (INIT, "[etcd]\na\n[all:vars]\nansible_user=ops  # checked\n", "line 4: user is"),
     "pasted.yml": (INIT, RKE.replace("0.1", "0.1\u200b"), "U+200B ZERO WIDTH SPACE"),
@@ -88,7 +88,7 @@ def test_variables_are_measured_before_ansible_reads_them(run, monkeypatch):
 
 
 def test_a_deep_journal_is_refused(tmp_path):
-    (tmp_path / "r.jsonl").write_text("[" * 5000)
+    (tmp_path / "r.jsonl").write_text("[" * 5000 + "]" * 5000)
     with pytest.raises(InputError, match="line 1: it is nested too deeply"):
         read_events(tmp_path / "r.jsonl")
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -37,6 +38,8 @@ def df(tmp_path: Path, line: str) -> Path:
 def test_free_kib_on_every_awk(tmp_path: Path, line: str) -> None:
     said = run(SH, Command("x", free_kib("/d")), df(tmp_path, line))
     assert int(said.stdout) == LINES[line]
+    if not shutil.which("busybox"):
+        pytest.skip("busybox is not installed")
     busybox = program(tmp_path / "bin", "awk", 'exec busybox awk "$@"')
     assert int(run(SH, Command("x", free_kib("/d")), busybox).stdout) == LINES[line]
 

@@ -87,7 +87,7 @@ def _show_example(saved: Path, method: str) -> None:
     options = recover_options(None, None, None, method)
     say(_("No lab can be built here, so this is a recorded outage."))
     diagnose_file(saved, options)
-    __, __, plan = plan_file(saved, options)
+    _survey, _diagnosis, plan = plan_file(saved, options)
     assert plan is not None  # the example has lost quorum
     settings.out.print()
     say(

@@ -353,11 +353,11 @@ def step(
 ) -> None:
     """Run one kind of step, as the `fab` tasks do."""
     from fleetrecover.flows.single_step import do_next, named, ready, what_next
-    from fleetrecover.planning.plan import Stage
     from fleetrecover.report.console import print_stages, print_steps
     from fleetrecover.report.data_loss import data_loss
     from fleetrecover.report.overview import print_labelled
     from fleetrecover.report.tables import prose
+    from fleetrecover.steps import Stage
 
     told = ""
     done: list[str] = []
