@@ -129,7 +129,7 @@ def test_an_rsa_login_key_at_an_old_server_is_named() -> None:
 
 def test_keys_that_could_not_be_offered_are_told() -> None:
     error = failures.login_failed(target(), [], passed_over=["/k: there is no such file"])
-    assert "no keys (none found); not offered: /k: there is no such file" in error.message
+    assert "Tried no keys; not offered: /k: there is no such file" in error.message
 
 
 @pytest.mark.parametrize(
