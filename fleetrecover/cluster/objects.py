@@ -31,6 +31,7 @@ NODE_PORTS = b"/registry/ranges/servicenodeports"
 WORKLOADS = ("statefulsets", "deployments", "daemonsets", "cronjobs", "jobs", "replicationcontrollers")
 DERIVED = ("replicasets", "controllerrevisions", "pods", "endpointslices", "endpoints")
 """Kinds that Kubernetes makes from workloads and services."""
+_API_SERVICES = b"/registry/apiregistration.k8s.io/apiservices/"
 _MAGIC = b"k8s\0"
 _SHORT_NAMES = {
     "cm": "configmaps",
@@ -235,8 +236,17 @@ def content_digest(key: bytes, value: bytes) -> bytes:
     return hashlib.sha256(repr(parts).encode()).digest()
 
 
+def is_automanaged(key: bytes, value: bytes) -> bool:
+    """Return whether this is an APIService that the API server itself creates and deletes along with a definition."""
+    return key.startswith(_API_SERVICES) and "kube-aggregator.kubernetes.io/automanaged" in labels_and_annotations(
+        value
+    )
+
+
 def is_derived(key: bytes, value: bytes) -> bool:
-    """Return whether Kubernetes keeps this object in line with a workload or a service."""
+    """Return whether Kubernetes keeps this object in line with a workload, a service or a definition."""
+    if is_automanaged(key, value):
+        return True
     if key.startswith(ENDPOINTS):  # they have no owner, and those of a service without a selector are written by hand
         managed = any(name.startswith("endpoints.kubernetes.io/") for name in labels_and_annotations(value))
         return managed or not _fields(value, _SUBSETS)

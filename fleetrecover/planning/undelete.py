@@ -353,6 +353,8 @@ class _Planner:
             return _LEASED
         if self.coming[key].terminating:  # Kubernetes would finish that deletion
             return _TERMINATING
+        if objects.is_automanaged(key, self.value(key)):  # the API server is not paused, and would delete it again
+            return _REPLACED
         if key not in self.named and has_expired(self.history, write):
             return _EXPIRED
         if name := self.missing_key(self.value(key)):  # one such value makes every list of its kind fail

@@ -12,7 +12,7 @@ from rich.console import Console
 from fleetrecover.cluster.deletions import Deletion
 from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.object_lookup import ObjectVersion
-from fleetrecover.cluster.objects import DERIVED, WORKLOADS
+from fleetrecover.cluster.objects import DEFINITIONS, DERIVED, WORKLOADS
 from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.diagnosis.terminating import Terminating
 from fleetrecover.language import _, counted, formatted, joined
@@ -156,6 +156,10 @@ def _told(deletion: Deletion) -> str:
         told = _("namespace {name}: {objects}", name=deletion.namespace, objects=group_summary(inside) or _("empty"))
     elif deletion.undelete[:1] == ("--object",):
         told = deletion.undelete[1]
+    elif definitions := [key_name(key) for key in sorted(deletion.keys) if key.startswith(DEFINITIONS)]:
+        names = _some([f"crd/{name.partition('/')[2]}" for name in definitions], whole=False)
+        others = [each for each in groups if not each["kind"].startswith("customresourcedefinitions.")]
+        told = joined("; ", filter(None, (names, group_summary(others))))
     else:
         told = group_summary(groups)
     if deletion.made_again:

@@ -43,18 +43,16 @@ def test_the_survey_and_the_comparison_with_a_backup(fleet):
     inventory = load_fleet(lab.inventory)
     with closing(open_transport(inventory, inventory.hosts)) as plain:
         transport = Overtaken(plain, lab)
-        for __ in range(8):  # a freed root page is often reused as a root page, which reads correctly
+        for __ in range(3):
             survey = take_survey(inventory, transport)
             [node] = survey.nodes
             assert node.db_problem is None and len(node.db.members) == 1
             assert node.status.revision <= node.db.revision <= lab.client().revision()
-            if "root-pages" in transport.sent:
-                break
-        assert "root-pages" in transport.sent
         for run in ("same", "other"):
             keeping = replace(node, keeps=(RunDir(run, f"/root/{run}", None, original=True),))
             [data] = look_at_kept(replace(survey, nodes=(keeping,)), transport, run).nodes[0].keep(run).kept
             assert (data.differs is None) == (run == "same")
+        assert "key-page" in transport.sent
     lab.shell("etcd1", "rm -r /root/same /root/other")
 
 

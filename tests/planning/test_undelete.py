@@ -4,12 +4,13 @@ import json
 
 import pytest
 
+from fleetrecover.cluster.deletions import deletions
 from fleetrecover.cluster.objects import ObjectName
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.protobuf import bytes_field, number_field
 from fleetrecover.planning.undelete import Wanted, key_name, last_deletion, plan_undelete
 from fleetrecover.planning.undelete_order import transactions
-from tests.fakes.history import COMPLETE, WIDGETS, Story
+from tests.fakes.history import COMPLETE, WIDGETS, Story, key_of
 
 SHOP = Wanted("shop")
 
@@ -203,3 +204,13 @@ def test_retain_comes_before_the_end_of_a_deletion(story, policy):
     with pytest.raises(Refused) as refused:
         planned(story, at=at)
     assert refused.value.hint.startswith("First keep the data") == (policy == b"Delete")
+
+
+def test_the_api_service_of_a_definition_is_left_to_the_api_server(story):
+    service = "apiregistration.k8s.io/apiservices/v1.lab.test"
+    story.put(WIDGETS)
+    at = story.put(service, labels={"kube-aggregator.kubernetes.io/automanaged": "true"})
+    story.delete(WIDGETS, service)
+    [row] = deletions(story.history, story.clock)
+    plan = planned(story, Wanted(prefix=b"/registry/"), at)
+    assert row.keys == {each.key for each in plan.writes} == {key_of(WIDGETS)} and not plan.is_partial
