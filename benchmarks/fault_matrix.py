@@ -353,6 +353,7 @@ def try_cell(lab: Lab, cell: Cell) -> Finding | None:
                     )
                 if code == 0:
                     break
+                print(f"     a rerun ended with {code}: {said[-700:]}", flush=True)
         hashed = before.read_text() if before.exists() else ""
     acknowledged |= trickle.acknowledged
     lost = count_lost(lab, acknowledged) if code == 0 else 0
