@@ -31,7 +31,7 @@ spec:
             seccompProfile: {type: RuntimeDefault}
           containers:
             - name: check
-              image: fleetrecover:0.2.0
+              image: fleetrecover:0.3.0
               args: ["fleetrecover", "--json", "check", "--all", "/estate"]
               env:
                 - {name: HOME, value: /state}

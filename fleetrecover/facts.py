@@ -819,9 +819,7 @@ class Survey:
     nodes: tuple[NodeFacts, ...]
     taken_at: str
     decided: Mapping[str, tuple[int, int]] = field(default_factory=dict)
-    same_content: frozenset[str] = (
-        frozenset()
-    )  # if members differ or CORRUPT is raised: the hosts whose content is kept
+    same_content: frozenset[str] = frozenset()  # the hosts whose content is kept, if any differs
     content_hashes: Mapping[str, int | None] = field(default_factory=dict)  # by host, unless those hosts are a quorum
     binaries: Binaries | None = None
     hashes: Hashes | None = field(default=None, kw_only=True, compare=False)  # if the members were compared

@@ -16,7 +16,7 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.docker.argv import from_argv
 from fleetrecover.errors import FleetRecoverError, InputError
-from fleetrecover.facts import Certificate, EtcdStatus, Survey
+from fleetrecover.facts import Certificate, EtcdStatus, Launcher, Survey
 from fleetrecover.flows import offline
 from fleetrecover.flows.observe import effective
 from fleetrecover.flows.offline import SavedSurvey
@@ -322,6 +322,13 @@ def test_a_survey_of_the_first_format_gets_the_plan_of_the_release_that_saved_it
     assert plan(first).method.name == "reset" and offline.EARLIER_RELEASE in plan(first).notes
     assert plan(first, method="reseed").method.name == "reseed"
     assert plan(current).method.name == "reseed" and offline.EARLIER_RELEASE not in plan(current).notes
+
+
+def test_a_survey_of_the_fifth_format_says_what_fails_to_start_etcd() -> None:
+    saved = offline.read(Path(__file__).parent / "saved/survey-format-5.json")
+    first = saved.survey.nodes[0]
+    assert (saved.version, first.launcher) == (5, Launcher("kubelet", "failing", "running with swap on"))
+    assert (first.runs_with_old_ca, first.outdated_dependents) == (True, ("kube-apiserver",))
 
 
 def test_a_survey_of_the_fourth_format_says_why_etcd_exited() -> None:

@@ -1033,6 +1033,7 @@ fi
 if [ ! -e "$busy" ]; then rm -f "$busy".*; fi
 rm -rf -- /d.keep/hold
 rmdir /d.keep 2>/dev/null || true
+sync /d.keep 2>/dev/null || true
 undo: -
 
 === rename_part

@@ -418,6 +418,17 @@ GOMAXPROCS=1 /usr/bin/podman version --format '{{.Client.Version}}'
 container-logs: at most 20.0 s, 8388608 bytes, exit codes 0,1,125
 docker logs --tail 15 etcd 2>&1
 
+=== etcd_process
+etcd-process: at most 20.0 s, 8388608 bytes, exit codes 0
+for p in $(pgrep -x etcd 2>/dev/null); do
+  grep -qsF cccccccccccccccccccccccccccccccccccccccccccccccccccccccccccccccc "/proc/$p/cgroup" || continue
+  readlink "/proc/$p/cwd" || continue
+  tr '\n\0' ' \n' <"/proc/$p/cmdline" | sed 's/^/argument /'
+  tr '\n\0' ' \n' <"/proc/$p/environ" | sed -n '/^[^=]*PASSWORD/d; s/^ETCD_/variable &/p'
+  break
+done
+true
+
 === container_state
 container-state: at most 30.0 s, 8388608 bytes, exit codes 0,1,125
 docker inspect --type container etcd 2>/dev/null

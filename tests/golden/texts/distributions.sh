@@ -33,6 +33,7 @@ head -c 65536 'it'"'"'s $HOME; a b'/token
 === begin_join
 begin-join: at most 60.0 s, 8388608 bytes, exit codes 0
 shown: write 'it'"'"'s $HOME; a b.d/zz-fleetrecover-join.yaml': server: https://10.0.0.1:6443, and the cluster's token
+if ExecStart has --server, write /etc/systemd/system/k3s.service.d/zz-fleetrecover-join.conf: the same with --server https://10.0.0.1:6443
 set -eu
 umask 077
 token=$(sed "s/'/''/g")
@@ -41,12 +42,15 @@ mkdir -p 'it'"'"'s $HOME; a b'.d
 printf "server: %s\ntoken: '%s'\n" https://10.0.0.1:6443 "$token" >'it'"'"'s $HOME; a b.d/zz-fleetrecover-join.yaml'.new
 mv -f 'it'"'"'s $HOME; a b.d/zz-fleetrecover-join.yaml'.new 'it'"'"'s $HOME; a b.d/zz-fleetrecover-join.yaml'
 sync -f 'it'"'"'s $HOME; a b.d' 2>/dev/null || sync
+unit=k3s.service url=https://10.0.0.1:6443 override=/etc/systemd/system/k3s.service.d/zz-fleetrecover-join.conf
+… override-server-flag.sh
 undo: the file is removed once the server has joined
 
 === end_join
 end-join: at most 60.0 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
+if [ -e /etc/systemd/system/k3s.service.d/zz-fleetrecover-join.conf ]; then rm /etc/systemd/system/k3s.service.d/zz-fleetrecover-join.conf; systemctl daemon-reload; fi
 rm -f 'it'"'"'s $HOME; a b.d/zz-fleetrecover-join.yaml'
 undo: -
 

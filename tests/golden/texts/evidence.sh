@@ -77,6 +77,49 @@ for f in /fast/wal/*.wal snap/*.snap snap/db; do
   if [ -f "$f" ]; then stat -c "%Y ${f##*/}" "$f"; fi
 done
 
+=== launcher
+launcher: at most 25.0 s, 8388608 bytes, exit codes 0
+FR_UNITS='crio containerd' FR_SECONDS=5 FR_LINES=300
+… unit-state.sh
+
+=== pod_setup
+pod-setup: at most 20.0 s, 8388608 bytes, exit codes 0
+… kubernetes-etcd.sh
+
+=== changed_since_start
+changed-files: at most 20.0 s, 8388608 bytes, exit codes 0
+host_process() {
+  for comm in $(grep -lsx "$1" /proc/[0-9]*/comm); do
+    if [ "${comm%/comm}/net/dev" -ef /proc/1/net/dev ]; then echo "${comm%/comm}"; return; fi
+  done
+}
+started() {
+  process=$(host_process "$1")
+  [ -n "$process" ] || return 0
+  awk '/^btime / { boot = $2 } FILENAME != "/proc/stat" { printf "%.0f\n", boot + int($22 / 100) + 1 }' \
+    /proc/stat "$process/stat" 2>/dev/null
+}
+start=$(started etcd)
+for at in $(stat -L -c %Z -- /ca.pem 'it'"'"'s $HOME; a b' 2>/dev/null); do
+  if [ "$at" -gt "${start:-$at}" ] && [ "$at" -le "$(date +%s)" ]; then echo changed; fi
+done
+
+=== kubeadm_certificates
+kubeadm-certificates: at most 20.0 s, 8388608 bytes, exit codes 0
+host_process() {
+  for comm in $(grep -lsx "$1" /proc/[0-9]*/comm); do
+    if [ "${comm%/comm}/net/dev" -ef /proc/1/net/dev ]; then echo "${comm%/comm}"; return; fi
+  done
+}
+started() {
+  process=$(host_process "$1")
+  [ -n "$process" ] || return 0
+  awk '/^btime / { boot = $2 } FILENAME != "/proc/stat" { printf "%.0f\n", boot + int($22 / 100) + 1 }' \
+    /proc/stat "$process/stat" 2>/dev/null
+}
+FR_FILES='/etc/kubernetes/pki/etcd/server.crt /etc/kubernetes/pki/etcd/peer.crt /etc/kubernetes/pki/etcd/healthcheck-client.crt /etc/kubernetes/pki/apiserver.crt /etc/kubernetes/pki/apiserver-etcd-client.crt /etc/kubernetes/pki/apiserver-kubelet-client.crt /etc/kubernetes/pki/front-proxy-client.crt /etc/kubernetes/controller-manager.conf /etc/kubernetes/scheduler.conf /etc/kubernetes/admin.conf /etc/kubernetes/super-admin.conf /etc/kubernetes/kubelet.conf' FR_COMPONENTS='kube-apiserver kube-controller-manager kube-scheduler' FR_MOST=65536
+… kubeadm-certificates.sh
+
 === local_addresses
 local-addresses: at most 20.0 s, 8388608 bytes, exit codes 0
 [ "$(cat /proc/sys/net/ipv4/ip_nonlocal_bind 2>/dev/null)" != 1 ] || exit 0
@@ -89,7 +132,9 @@ d=/d
 for o in "$d" "$d"?* "${d%/*}"/*etcd* /m 'it'"'"'s $HOME; a b'; do
   for f in "$o"/snap/db "$o"/*/snap/db "$o"/*/member/snap/db; do
     case $f in *.fleetrecover/*|*[!A-Za-z0-9._:+/-]*) continue ;; esac
-    if [ -f "$f" ] && [ -r "$f" ]; then stat -L -c "%s %n" "$f"; fi
+    [ -f "$f" ] && [ -r "$f" ] || continue
+    if command -v flock >/dev/null && ! flock -n -s 0 <"$f"; then continue; fi
+    stat -L -c "%s %n" "$f"
   done
 done
 

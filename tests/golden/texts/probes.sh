@@ -98,8 +98,67 @@ host_process() {
     if [ "${comm%/comm}/net/dev" -ef /proc/1/net/dev ]; then echo "${comm%/comm}"; return; fi
   done
 }
+FR_NAME=kube-controller-manager FR_MARK=/var/lib/fleetrecover-paused FR_SECONDS=120
+… controller-manager.sh
+[ ! -s "$FR_MARK" ] || is_running || describe_pause
 FR_MANIFEST=/etc/kubernetes/manifests/kube-apiserver.yaml FR_RKE=/etc/kubernetes/ssl/kubecfg-kube-controller-manager.yaml FR_KUBECONFIGS='/etc/kubernetes/ssl/kubecfg-kube-controller-manager.yaml /etc/kubernetes/controller-manager.conf /etc/kubernetes/admin.conf' FR_LISTS='apis/coordination.k8s.io/v1/leases api/v1/configmaps apis/apps/v1/deployments' FR_SECONDS=10
 … api-server.sh
+
+=== controller_manager
+controller-manager: at most 40.0 s, 8388608 bytes, exit codes 0
+shown: find the container, unit or static pod of kube-controller-manager
+host_process() {
+  for comm in $(grep -lsx "$1" /proc/[0-9]*/comm); do
+    if [ "${comm%/comm}/net/dev" -ef /proc/1/net/dev ]; then echo "${comm%/comm}"; return; fi
+  done
+}
+FR_NAME=kube-controller-manager FR_MARK=/var/lib/fleetrecover-paused FR_SECONDS=120
+… controller-manager.sh
+is_stopped || echo running
+[ -z "$(supervisor)" ] || [ ! -w "${FR_MARK%/*}" ] || echo pausable
+[ ! -s "$FR_MARK" ] || echo paused
+
+=== pause_controllers
+pause-controllers: at most 240.0 s, 8388608 bytes, exit codes 0
+shown: stop kube-controller-manager
+set -eu
+umask 077
+host_process() {
+  for comm in $(grep -lsx "$1" /proc/[0-9]*/comm); do
+    if [ "${comm%/comm}/net/dev" -ef /proc/1/net/dev ]; then echo "${comm%/comm}"; return; fi
+  done
+}
+FR_NAME=kube-controller-manager FR_MARK=/var/lib/fleetrecover-paused FR_SECONDS=120
+… controller-manager.sh
+pause 'fleetrecover undelete --namespace shop'
+undo: -
+
+=== resume_controllers
+resume-controllers: at most 240.0 s, 8388608 bytes, exit codes 0
+shown: start kube-controller-manager
+set -eu
+umask 077
+host_process() {
+  for comm in $(grep -lsx "$1" /proc/[0-9]*/comm); do
+    if [ "${comm%/comm}/net/dev" -ef /proc/1/net/dev ]; then echo "${comm%/comm}"; return; fi
+  done
+}
+FR_NAME=kube-controller-manager FR_MARK=/var/lib/fleetrecover-paused FR_SECONDS=120
+… controller-manager.sh
+resume
+undo: -
+
+=== root_pages
+root-pages: at most 20.0 s, 1048576 bytes, exit codes 0
+f='it'"'"'s $HOME; a b'
+size=$(($(od -An -tu4 -j24 -N4 "$f")))
+pages() { dd if="$f" bs="$size" skip="$1" count="$2" 2>/dev/null | base64; }
+metas=$(pages 0 2)
+for at in 32 $((size + 32)); do
+  root=$(($(echo "$metas" | base64 -d 2>/dev/null | od -An -tu8 -j"$at" -N8)))
+  echo "@$((root * size)):"; pages "$root" 4
+done
+echo "@0:$metas"
 
 === encryption_keys
 encryption-keys: at most 40.0 s, 65536 bytes, exit codes 0
@@ -138,6 +197,21 @@ no
 wal-file: at most 600.0 s, 269484032 bytes, exit codes 0
 f=/f skip=0 FR_ZEROS=65536
 … wal-file.sh
+
+=== wal_outline
+wal-file: at most 600.0 s, 269484032 bytes, exit codes 0
+outline() {
+LC_ALL=C perl -e '… wal-outline.pl
+' -- /f.wal 0 /registry/leases/ 48 64 4096
+}
+f=/f.wal skip=0 FR_ZEROS=65536
+… wal-outline.sh
+… wal-file.sh
+
+=== database_pages
+ranges: at most 60.0 s, 1048672 bytes, exit codes 0
+LC_ALL=C perl -e '… database-pages.pl
+' -- /f 262144 0 80 2>/dev/null | gzip -1 -c
 
 === work_dir
 work-dir: at most 20.0 s, 8388608 bytes, exit codes 0

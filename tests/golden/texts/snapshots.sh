@@ -139,6 +139,7 @@ printf ''; echo
 
 === fetch
 snapshot-fetch: at most 121.048576 s, 2097152 bytes, exit codes 0
+stat -L -c 'sending %s' /f >&2 2>/dev/null
 cat /f
 
 === file_size
