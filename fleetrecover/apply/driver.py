@@ -25,7 +25,7 @@ from fleetrecover import steps as s
 from fleetrecover._compat import keep_old_names
 from fleetrecover.apply.events import Events
 from fleetrecover.apply.seed_source import SeedSource
-from fleetrecover.cluster.instances import own_name, own_of
+from fleetrecover.cluster.instances import named_container, own_name, own_of
 from fleetrecover.commands import actions, probes, units
 from fleetrecover.commands.base import LOST_HOLD, MAY_RUN_STILL, TIMED_OUT, Action, Probe, busy_with
 from fleetrecover.commands.etcdctl import Etcdctl
@@ -40,7 +40,7 @@ from fleetrecover.errors import (
     StoppedPartWay,
 )
 from fleetrecover.etcd.membership import Member
-from fleetrecover.facts import Survey
+from fleetrecover.facts import Container, Survey
 from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Command, Host, Result, Transport
 from fleetrecover.records.journal import Journal
@@ -215,14 +215,19 @@ class Driver:
         """Return the etcdctl client for a node's etcd, addressed by the container's own name."""
         if name in self.clients:
             return self.clients[name]
-        own = own_of(self.survey.fleet, self.survey.node(name))
+        own = self._instance(name)
         if own is None:
             raise FleetRecoverError(_("{name}: cannot work out how to query its etcd", name=name))
         return replace(self.rt(name).ctl(own), container=self.container(name))
 
     def can_ask(self, name: str) -> bool:
         """Return whether `ctl` can build a client for that node."""
-        return name in self.clients or own_of(self.survey.fleet, self.survey.node(name)) is not None
+        return name in self.clients or self._instance(name) is not None
+
+    def _instance(self, name: str) -> Container | None:
+        """Return a node's own instance, or else the one that an earlier attempt of the run has created."""
+        node = self.survey.node(name)
+        return own_of(self.survey.fleet, node) or named_container(self.survey, node)
 
     def members(self, leader: str) -> tuple[Member, ...]:
         """Return the current member list from a node that has quorum. Raises FormatError, RemoteError."""

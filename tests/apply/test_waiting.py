@@ -18,6 +18,7 @@ from fleetrecover.apply.waiting import first_healthy, is_healthy, wait
 from fleetrecover.commands import election
 from fleetrecover.docker.spec import container_spec
 from fleetrecover.errors import CommandFailed, FleetRecoverError, OddAnswer, Unreachable, Unsupported
+from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
 from fleetrecover.remote import WaitTimeout
 from tests.apply import test_quarantine_checks as test_proof
 from tests.apply.test_membership import ADD, JOIN, OWN, PATHS, PROMOTE, REMOVE, START, URL, Bench
@@ -238,6 +239,12 @@ def test_a_node_without_an_etcd_cannot_be_asked(bench: Bench) -> None:
     bench.applier.survey = surveys.survey(surveys.node(1, containers=()))
     with pytest.raises(FleetRecoverError, match="etcd1: cannot work out how to query its etcd"):
         bench.applier.do(START)
+
+
+def test_the_instance_that_an_interrupted_run_created_can_be_asked(bench: Bench) -> None:
+    created = surveys.container(labels={RUN_LABEL: "r1", ROLE_LABEL: Role.MEMBER}, endpoint="https://10.0.0.1:2379")
+    bench.applier.survey = surveys.survey(surveys.node(1, containers=(created,)))
+    assert "https://10.0.0.1:2379" in bench.applier.ctl("etcd1").status().command.script
 
 
 FATAL, PANIC = '{"level":"fatal","msg":"no data"}', "panic: runtime error"
