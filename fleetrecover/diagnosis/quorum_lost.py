@@ -34,7 +34,6 @@ from fleetrecover.diagnosis.rules.instances import CRASH_LOOP, runtime_finding
 from fleetrecover.diagnosis.rules.members import leader_finding, misplaced_finding
 from fleetrecover.diagnosis.rules.reachability import (
     NO_SURVIVOR,
-    UNACCOUNTED,
     unaccounted_finding,
     unreachable_survivor_finding,
     unresponsive_finding,
@@ -119,10 +118,14 @@ def without_quorum(survey: Survey, wish: RecoverOptions, found: list[Finding], r
 
 def _away_finding(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterMember], away: Sequence[str]) -> Finding:
     """Return the finding for voters that cannot be stopped. If only their container engines are down, that is the cause."""
+    missing = unaccounted_finding(survey, away, accountable(survey, wish, known), dead=wish.dead)
     without_engine = [node for node in survey.nodes if node.name in away and node.reachable and not node.accessible]
-    if len(without_engine) == len(away):
-        return replace(runtime_finding(survey, without_engine[0]), code=UNACCOUNTED.code)
-    return unaccounted_finding(survey, away, accountable(survey, wish, known), dead=wish.dead)
+    if len(without_engine) < len(away):
+        return missing
+    causes = [runtime_finding(survey, node) for node in without_engine]
+    message = joined("; ", (each.message for each in causes))
+    advice = joined("; ", (each.advice for each in causes))
+    return replace(missing, message=message, advice=advice, headline=True)
 
 
 def _choose_able(

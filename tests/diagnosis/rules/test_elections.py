@@ -59,6 +59,12 @@ def test_the_reason_is_the_cause(state, facts, remedy, cause):
     assert cause in found.why and "simply" not in found.why
 
 
+def test_every_engine_that_is_down_is_named_at_once():
+    cause = judged(each=[{}, {"cli_version": None}, {"cli_version": None}]).cause
+    assert "n2" in cause.message and "n3" in cause.message
+    assert "10.0.0.2" in cause.advice and "10.0.0.3" in cause.advice
+
+
 def test_closed_ports_of_stopped_members_and_one_open_direction_block_nothing():
     assert judged(ports=ports("refused")).remedy is Remedy.START
     assert judged(each=[{"ports": ports(answer)} for answer in ("open", "silent", "silent")]).remedy is Remedy.START
