@@ -137,7 +137,7 @@ def _rewritten_leases(tree: _Tree, old: _Bucket, new: _Bucket) -> Plan[frozenset
     if new.root in (0, old.root):  # an inline bucket is part of the root page, and cannot be lost alone
         return None
     ids = set()
-    for __, key, __ in (yield from tree.contents(old)):
+    for _flags, key, _value in (yield from tree.contents(old)):
         _require(len(key) == _LEASE_ID_BYTES)
         ids.add(int.from_bytes(key, "big"))
     return frozenset(ids)
@@ -222,7 +222,7 @@ class _Side:
             self.height += 1
             [page] = yield from self.tree.load([page_id])
             if page.flags == bbolt.LEAF:
-                self.last = max((key for __, key, __ in self.tree.pairs(page)), default=b"")
+                self.last = max((key for _flags, key, _value in self.tree.pairs(page)), default=b"")
                 return
             page_id = self.tree.children(page)[-1]
 
