@@ -17,7 +17,7 @@ from fleetrecover.apply.waiting import failure_check, wait, wait_healthy
 from fleetrecover.cluster.distributions import embedded_version, lacks_binaries
 from fleetrecover.commands import distributions
 from fleetrecover.commands.restore import RestoreTool
-from fleetrecover.diagnosis.rules.distributions import binaries_findings
+from fleetrecover.diagnosis.rules.distributions import require_binaries
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import NodeFacts, Survey
@@ -53,14 +53,9 @@ def rejoin(driver: Driver, step: s.Rejoin) -> str:
     return _("voter {id:x}", id=member.id)
 
 
-def _refuse_unusable(survey: Survey) -> None:
-    for finding in binaries_findings(survey):
-        raise Refused(_("{message}; nothing was changed", message=finding.message), hint=finding.advice)
-
-
 def provided_tools(survey: Survey, nodes: Sequence[NodeFacts]) -> dict[str, RestoreTool]:
     """Return the restore tool of each node that `provide_binaries` will supply. Raises Refused if a server has none."""
-    _refuse_unusable(survey)
+    require_binaries(survey)
     local = survey.binaries
     if local is None:
         return {}
@@ -76,7 +71,7 @@ def provide_binaries(survey: Survey, transport: Transport, events: Events, nodes
     lacking = [node for node in nodes or survey.nodes if lacks_binaries(survey, node)]
     if not lacking:
         return
-    _refuse_unusable(survey)
+    require_binaries(survey)
     directory, local = survey.fleet.etcd.binaries, survey.binaries
     assert directory is not None and local is not None  # else there was a finding
     hosts = ", ".join(node.name for node in lacking)

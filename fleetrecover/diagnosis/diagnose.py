@@ -14,6 +14,7 @@ from dataclasses import replace
 from shlex import quote
 
 from fleetrecover.cluster.declared_dead import resolved
+from fleetrecover.cluster.distributions import foreign_bootstrap
 from fleetrecover.cluster.histories import by_cluster, can_give_up, discarded_for_survivor, without_data_of
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.replica import Replica, rebootstrapped
@@ -50,7 +51,7 @@ def diagnose(survey: Survey, wish: RecoverOptions) -> Diagnosis:
     while more := _given_up(without_data_of(survey, given_up), shown, wish.survivor):
         given_up += more
         shown = found = _giving_up(survey, _judge(without_data_of(survey, given_up), wish), given_up)
-    if _strands_clients(survey, found) and not wish.keep_revision:
+    if wish.survivor and not wish.keep_revision and _strands_clients(survey, found, wish.survivor):
         found = _giving_up(survey, rebuilt_for_clients(survey, wish, found), given_up)
     # Every suggested command repeats `--dead`, so that the operator is not asked for it again.
     dead = _dead_arguments(wish)
@@ -59,12 +60,14 @@ def diagnose(survey: Survey, wish: RecoverOptions) -> Diagnosis:
     return replace(found, findings=findings, cause=cause, options=_options(wish))
 
 
-def _strands_clients(survey: Survey, found: Diagnosis) -> bool:
+def _strands_clients(survey: Survey, found: Diagnosis, survivor: str) -> bool:
     """Return whether a repair would give up a side whose clients watch revisions of another history."""
     # A run that has moved data must be finished as it began.
     if found.remedy is not Remedy.REPAIR or (found.open_run is not None and found.open_run.pinned):
         return False
-    return any(node.name in found.given_up and Replica.of(node).has_revisions for node in survey.healthy)
+    serving = [node for node in survey.healthy if node.name in found.given_up and Replica.of(node).has_revisions]
+    # A k3s server that founded another cluster has its own CA, so none of its clients can resume on the kept one.
+    return any(not foreign_bootstrap(survey, node, survey.node(survivor)) for node in serving)
 
 
 def _given_up_by_run(survey: Survey, wish: RecoverOptions) -> tuple[str, ...]:

@@ -10,7 +10,7 @@ from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.obstacles import SPACE_MARGIN
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.quorum_held import frees_space
-from fleetrecover.diagnosis.rules.distributions import binaries_findings
+from fleetrecover.diagnosis.rules.distributions import require_binaries
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RESEED, NodeFacts, Survey
 from fleetrecover.language import _
@@ -32,18 +32,17 @@ def with_space_freed(ctx: PlanContext, stages: list[Stage | None], joins: Sequen
     if ctx.remedy is Remedy.START or (ctx.method is not None and ctx.method.name == RESEED and joins):
         return stages  # the repair that follows does it
     nodes = [node for node in ctx.reachable if node.name not in ctx.left_out and not ctx.is_dead(node)]
-    _require_means(ctx.survey, nodes)
+    _check_can_defragment(ctx.survey, nodes)
     opened = {step.node for part in stages if part for step in part.steps if isinstance(step, OpenRun)}
     lane: list[Step] = [step for node in nodes if node.name not in opened for step in open_run(ctx, node, ctx.survivor)]
     lane += [FreeSpace(*ctx.where(node), _quota(ctx, node), node is nodes[-1]) for node in nodes]
     return [*stages, stage(SPACE, _("Compact, defragment and disarm NOSPACE"), [lane])]
 
 
-def _require_means(survey: Survey, nodes: Sequence[NodeFacts]) -> None:
+def _check_can_defragment(survey: Survey, nodes: Sequence[NodeFacts]) -> None:
     """Raise Refused if a node cannot defragment. How much room it needs is known only after the compaction."""
     if any(lacks_binaries(survey, node) for node in nodes):
-        for finding in binaries_findings(survey):
-            raise Refused.unchanged(finding.message, hint=finding.advice)
+        require_binaries(survey)
     for node in nodes:
         if node.healthy and node.data is not None and node.data.free < SPACE_MARGIN:
             raise Refused.unchanged(

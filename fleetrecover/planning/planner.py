@@ -17,6 +17,7 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.result import Diagnosis
+from fleetrecover.diagnosis.rules.distributions import require_binaries
 from fleetrecover.diagnosis.rules.instances import WRAPPED, wrapped
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.facts import RESEED, Definition, NodeFacts, Survey, WorkDir
@@ -61,6 +62,7 @@ def make_plan(
         raise Refused(diagnosis.why)
     seen, survey = survey, without_data_of(survey, diagnosis.given_up)
     if diagnosis.remedy is Remedy.RESET and survey.healthy:
+        require_binaries(survey)  # beside a quorum, the diagnosis only warns of their lack
         survey = replace(survey, nodes=tuple(map(_as_if_fenced, survey.nodes)))
     wish = resolved(survey, wish)
     for node in survey.nodes:

@@ -8,6 +8,7 @@ from fleetrecover.cluster.distributions import embedded_version, lacks_binaries,
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.versions import image_version
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
+from fleetrecover.errors import Refused
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import N_, _
 from fleetrecover.util.text import version_numbers, version_text
@@ -51,6 +52,12 @@ def binaries_findings(survey: Survey) -> Iterator[Finding]:
         if reason != "":
             kind = NO_BINARIES if reason is None else UNUSABLE_BINARIES
             yield kind.on(None, severity=severity, hosts=", ".join(hosts), reason=reason, wanted=shown)
+
+
+def require_binaries(survey: Survey) -> None:
+    """Raise Refused if a server has no usable programs and cannot get them."""
+    for finding in binaries_findings(survey):
+        raise Refused.unchanged(finding.message, hint=finding.advice)
 
 
 def _unusable(survey: Survey, node: NodeFacts, wanted: tuple[int, ...]) -> str | None:
