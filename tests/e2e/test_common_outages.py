@@ -127,6 +127,9 @@ def follow_until_etcd_is_back(operator, screen):
     """If the kubelet starts etcd before `recover` does, that only reports the API server, which is still reconnecting."""
     for line in screen.commands:
         last = operator.type(line)
+        if "if etcd has only just started, wait" in last.text:  # on a busy machine it outlasts the wait for an election
+            operator.lab.wait_healthy()
+            last = operator.type(line)
         assert last.code == 0 or "etcd is healthy, but Kubernetes needs attention" in last.text
 
 

@@ -327,8 +327,9 @@ STATUS_UNKNOWN = FindingType(
     Severity.ERROR,
     N_("etcd runs on {hosts} but could not be queried: {problem}"),
     N_(
-        "the cluster may be available: check that `{status}` works. If it fails and clients get no response either, "
-        "run `{stop}`, then run the same command again"
+        "if etcd has only just started, wait a minute and run the same command again. Otherwise the cluster may be "
+        "available: check that `{status}` works. If it fails and clients get no response either, run `{stop}`, then "
+        "run the same command again"
     ),
 )
 
