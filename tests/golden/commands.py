@@ -92,6 +92,7 @@ def _actions() -> Iterator[Made]:
     yield "break_hold", a.break_hold(PLAIN, "dead")
     yield "copy_original reflink", a.copy_original(PLAIN, "/d", need=5000, reflink=True)
     yield "enough", a.enough("/d.keep", 5000)
+    yield "install_received", a.install_received(SHELL_ODD, 87)
     yield "ensure_data_dir nothing known", a.ensure_data_dir("/d", None, None)
     yield "mark", a.mark(PLAIN, "finished")
     yield "mark undone", a.mark(PLAIN, "undone")
@@ -362,6 +363,7 @@ def _snapshots() -> Iterator[Made]:
 def _space() -> Iterator[Made]:
     yield "compact", space.compact(CTL, 7)
     yield "defragment", space.defragment(CTL)
+    yield "require_room", space.require_room("/d", 5000)
     yield "free_kib", space.free_kib("/d")
     yield "unless_free", space.unless_free("/d", "5000", "exit 69")
 

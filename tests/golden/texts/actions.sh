@@ -915,6 +915,14 @@ free=$(df -Pk /d.keep | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9
 case $free in ""|*[!0-9]*) free=unknown ;; esac
 if [ "$free" = unknown ] || [ "$free" -lt 1028 ]; then echo "1028 KiB needed, $free KiB free in" /d.keep >&2; exit 69; fi
 
+=== install_received
+install-received: at most 60.0 s, 8388608 bytes, exit codes 0
+set -eu
+umask 077
+[ ! -f 'it'"'"'s $HOME; a b/member/snap/0000000000000057.snap.db' ] || mv -f 'it'"'"'s $HOME; a b/member/snap/0000000000000057.snap.db' 'it'"'"'s $HOME; a b/member/snap/db'
+sync -f 'it'"'"'s $HOME; a b/member/snap' 2>/dev/null || sync
+undo: -
+
 === ensure_data_dir nothing known
 data-dir: at most 60.0 s, 8388608 bytes, exit codes 0
 set -eu

@@ -10,6 +10,15 @@ defragment: at most 1820.0 s, 8388608 bytes, exit codes 0
 docker exec -e ETCDCTL_API=3 -e ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 -e ETCDCTL_CACERT=/ca.pem -e ETCDCTL_CERT=/cert.pem -e ETCDCTL_KEY=/key.pem etcd etcdctl --dial-timeout=3s --command-timeout=1800s defrag
 undo: -
 
+=== require_room
+room-to-defragment: at most 60.0 s, 8388608 bytes, exit codes 0
+set -eu
+umask 077
+free=$(df -Pk /d | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9]+$/ && $(i+1) ~ /^[0-9]+$/ && $(i+2) ~ /^-?[0-9]+$/ && $(i+3) ~ /^([0-9]+%|-)$/) { print ($(i+2) < 0 ? 0 : $(i+2)); exit } }')
+case $free in ""|*[!0-9]*) free=unknown ;; esac
+if [ "$free" = unknown ] || [ "$free" -lt 1028 ]; then echo "$free KiB free, 1028 KiB needed" >&2; exit 69; fi
+undo: -
+
 === free_kib
 df -Pk /d | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9]+$/ && $(i+1) ~ /^[0-9]+$/ && $(i+2) ~ /^-?[0-9]+$/ && $(i+3) ~ /^([0-9]+%|-)$/) { print ($(i+2) < 0 ? 0 : $(i+2)); exit } }'
 
