@@ -33,7 +33,7 @@ _VOTERS = 6
 _IN_FLIGHT = 2.0
 """Seconds by which renewals may overtake each other on their way to etcd."""
 _NOTABLE = 30.0
-"""Seconds between two clocks from which the operator is told."""
+"""The difference between two clocks, in seconds, from which it is reported."""
 _LAST_RENEWALS = 4
 
 

@@ -294,7 +294,7 @@ def first_pages(file: probes.WalFile) -> Probe[Any]:
 def remote_pages(reader: NodeReader, path: str) -> bbolt.ReadPages:
     """Return a function that reads pages of a node's database, with at most one request per batch.
 
-    The meta pages are always read anew, and the pages that the node sends with them are used until the next such read.
+    The meta pages are never cached, and the pages that the node sends with them are used until the next such read.
     """
     ahead: dict[tuple[int, int], bytes] = {}
     has_perl = True
