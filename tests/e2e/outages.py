@@ -66,6 +66,8 @@ def lose_disks(lab: Lab) -> tuple[dict[str, str], str, list[str]]:
         wait_until(partial(tells_members, lab, name), f"{name}'s etcd to tell who its members are")
     for name in lost:
         lab.shell(name, "docker start etcd")
+    for name in lost:  # etcd creates this after `docker start` returns, and a test would take that for our change
+        wait_until(lab.host(name).path("/var/lib/etcd/member").exists, f"{name}'s etcd to try to start")
     return acknowledged, leader, lost
 
 
