@@ -8,17 +8,15 @@ my $VARINT = '[\x80-\xff]{0,7}[\0-\x7f]';
 open my $file, "<:raw", $path or die;
 binmode STDOUT;
 
+# A varint is Perl's "w" format backwards, with the continuation bits of its first and last byte exchanged.
+my @EXCHANGE = ("", "\0", map { "\x80" . "\0" x $_ . "\x80" } 0 .. 8);
+
 sub varint {
-  my ($number, $bytes) = (shift, "");
-  for (; $number > 127; $number >>= 7) { $bytes .= chr($number & 127 | 128) }
-  $bytes . chr $number;
+  my $bytes = reverse pack "w", $_[0];
+  $bytes ^ $EXCHANGE[length $bytes];
 }
 
-sub number {
-  my $number = 0;
-  $number = $number << 7 | $_ & 127 for reverse unpack "C*", shift;
-  $number;
-}
+sub number { unpack "w", reverse($_[0]) ^ $EXCHANGE[length $_[0]] }
 
 # An intact record with its checksum is a multiple of the CRC-32C polynomial, and so is any sequence of them. Perl is too
 # slow for a table, so they are first divided by a sparse multiple of it, x^209+x^144+x^54+x^39+x^14+1, in long strings.
