@@ -98,9 +98,15 @@ def cancel_downgrade(hand: ManualCommands, instance: Container | None) -> str:
     return _etcdctl(hand, instance, "downgrade cancel")
 
 
-def start_unit(name: str, *, masked: bool = False) -> str:
-    """Start a systemd unit."""
-    return _all(join(("systemctl", "unmask", name)) if masked else "", join(("systemctl", "start", name)))
+def start_unit(name: str, *, masked: bool = False, with_kubelet: bool = False) -> str:
+    """Start a systemd unit.
+
+    `with_kubelet` is for the kubelet's container engine. The kubelet exits while that is down, and would still count as
+    failing until systemd's next attempt.
+    """
+    unmask = join(("systemctl", "unmask", name)) if masked else ""
+    restart = "systemctl restart kubelet" if with_kubelet else ""
+    return _all(unmask, join(("systemctl", "start", name)), restart)
 
 
 def disable_unit(name: str) -> str:

@@ -115,7 +115,7 @@ class PodManualCommands:
             )
         if "permission denied" in said:
             return _("only root may use the container runtime: set `sudo = true` under [ssh] in hosts.toml")
-        start = typed(manual.start_unit("crio" if "crio" in said else "containerd"))
+        start = typed(manual.start_unit("crio" if "crio" in said else "containerd", with_kubelet=True))
         return _(
             "start the container runtime with `{start}`. Until then, etcd cannot be stopped or started there",
             start=start,

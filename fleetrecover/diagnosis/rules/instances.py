@@ -34,7 +34,16 @@ from fleetrecover.diagnosis.suggestions import OnHost, suggest
 from fleetrecover.errors import without_host
 from fleetrecover.facts import FORBIDDEN, IN_CONTAINER, Container, NodeFacts, PodSetup, Problem, SupervisorKind, Survey
 from fleetrecover.language import N_, _, formatted, joined
-from fleetrecover.runtime import KINDS, UNSUPPORTED_ENGINE, kind_of, managers_of, manual, named_by_unit, runtime_of
+from fleetrecover.runtime import (
+    ENGINE_UNITS,
+    KINDS,
+    UNSUPPORTED_ENGINE,
+    kind_of,
+    managers_of,
+    manual,
+    named_by_unit,
+    runtime_of,
+)
 
 CONNECTION_ERRORS = (
     *(
@@ -85,7 +94,8 @@ def launcher_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     if launcher is None or not launcher.is_broken:
         return
     masked = launcher.state == "masked"
-    start = OnHost(survey.fleet, node.host, manual.start_unit(launcher.unit, masked=masked))
+    runs_pods = launcher.unit in ENGINE_UNITS["static-pod"]
+    start = OnHost(survey.fleet, node.host, manual.start_unit(launcher.unit, masked=masked, with_kubelet=runs_pods))
     error = launcher.error or _("see `{command}`", command=f"systemctl status {launcher.unit}")
     yield (_LAUNCHER_MASKED if masked else _LAUNCHER_FAILS).on(node.name, unit=launcher.unit, error=error, start=start)
 

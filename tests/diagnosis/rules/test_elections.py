@@ -59,6 +59,13 @@ def test_the_reason_is_the_cause(state, facts, remedy, cause):
     assert cause in found.why and "simply" not in found.why
 
 
+@pytest.mark.parametrize(("engine", "restarted"), [("containerd", True), ("crio", True), ("docker", False)])
+def test_the_kubelet_is_restarted_after_its_engine(engine, restarted):
+    advice = judged(launcher=Launcher(engine, "failing", "bad configuration"), cli_version=None).cause.advice
+    assert f"systemctl start {engine}" in advice
+    assert ("systemctl restart kubelet" in advice) == restarted
+
+
 def test_every_engine_that_is_down_is_named_at_once():
     cause = judged(each=[{}, {"cli_version": None}, {"cli_version": None}]).cause
     assert "n2" in cause.message and "n3" in cause.message
