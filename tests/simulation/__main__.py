@@ -12,6 +12,7 @@ import random
 import sys
 import time
 from concurrent.futures import ProcessPoolExecutor
+from multiprocessing import get_context
 
 from tests.simulation.judge import WORSE, Count, history
 
@@ -30,7 +31,8 @@ def everything(seed: str, histories: int, workers: int) -> Count:
     """Judge so many histories, on so many cores."""
     starts = range(0, histories, CHUNK)
     total = Count()
-    with ProcessPoolExecutor(workers) as pool:
+    # Only a forked worker finds the functions of a package's __main__, and Python 3.14 no longer forks by default.
+    with ProcessPoolExecutor(workers, get_context("fork")) as pool:
         for found in pool.map(
             some, [seed] * len(starts), starts, [min(histories, start + CHUNK) for start in starts], chunksize=1
         ):

@@ -9,7 +9,7 @@ import argparse
 import sys
 import time
 from collections.abc import Callable
-from multiprocessing import Pool
+from multiprocessing import get_context
 
 from fleetrecover.cli.entry import collect_seldom
 from tests.worlds.hosts import Host
@@ -56,7 +56,7 @@ def many(first: int, worlds: int, jobs: int, some: Callable[[range], Count] = so
         for batch in batches:
             count.merge(some(batch))
         return count
-    with Pool(jobs, collect_seldom) as pool:
+    with get_context("fork").Pool(jobs, collect_seldom) as pool:  # no other worker finds a function of __main__
         for part in pool.imap_unordered(some, batches):
             count.merge(part)
     return count
