@@ -197,6 +197,8 @@ def test_two_disks_of_three_are_lost(fleet: Fleet, own: str, start: bool) -> Non
     assert definitions(lab, own) == before
     assert_whole(lab, tool, acknowledged)
     power_cut(lab)
+    for host in lab.hosts:  # etcd serves before its service is active, and `start` waits for that
+        lab.shell(host.name, f"systemctl start {UNITS[own]}")
     assert_whole(lab, tool, acknowledged)
     undone = tool.run("undo", done["run"], "--yes", lab.name)
     assert undone.code == 0, undone.err
