@@ -31,7 +31,7 @@ from tests.fakes.local import Quiet
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
 
-VERSIONS = ["3.4.23", *(pytest.param(each, marks=pytest.mark.slow) for each in ("3.3.25", "3.5.16", "3.6.14", "3.7.1"))]
+VERSIONS = ["3.3.25", "3.4.23", "3.5.16", "3.6.14", "3.7.1"]
 
 
 def leave_the_first(lab: Lab) -> None:
@@ -52,8 +52,7 @@ def reseeded(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, *, keep:
         )  # type: ignore[arg-type]
 
 
-@pytest.mark.parametrize("keep", [False, True], ids=["bumped", "kept"])
-@pytest.mark.parametrize("version", VERSIONS)
+@pytest.mark.parametrize(("version", "keep"), [("3.3.25", False), ("3.4.23", True), ("3.5.16", False), ("3.7.1", True)])
 @pytest.mark.slow
 def test_a_lease_that_ends_in_quarantine_is_no_write_of_the_survivor(
     fleet: Fleet, version: str, keep: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

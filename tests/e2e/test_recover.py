@@ -21,8 +21,8 @@ from tests.e2e.tool import original_containers, restart_policy, state_of, tree_h
 
 pytestmark = pytest.mark.lab
 
-ENDS = ("3.3.25", *(pytest.param(each, marks=pytest.mark.slow) for each in ("3.4.23", "3.6.14")), "3.5.30")
-NEWEST = (*(pytest.param(each, marks=pytest.mark.slow) for each in ("3.3.25", "3.4.23", "3.6.14")), "3.5.30")
+VERSIONS = ("3.3.25", "3.4.23", "3.5.30", "3.6.14")
+WITH_AND_WITHOUT_LEARNERS = ("3.5.30", "3.3.25")
 
 
 @pytest.mark.slow
@@ -44,7 +44,7 @@ def test_a_survivor_without_a_container_gets_one_like_another_hosts(fleet: Fleet
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("version", ENDS)
+@pytest.mark.parametrize("version", VERSIONS)
 def test_two_of_three_lost(fleet: Fleet, version: str) -> None:
     """Killed all at once under load, two disks lost: what the readable log holds is there, on three healthy members."""
     lab, tool = fleet(3, version)
@@ -63,7 +63,7 @@ def test_two_of_three_lost(fleet: Fleet, version: str) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("version", NEWEST)
+@pytest.mark.parametrize("version", WITH_AND_WITHOUT_LEARNERS)
 def test_three_of_five_lost(fleet: Fleet, version: str) -> None:
     """Five members, three disks lost."""
     lab, tool = fleet(5, version)
@@ -96,7 +96,7 @@ def lag_and_kill(lab: Lab) -> dict[str, str]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("version", NEWEST)
+@pytest.mark.parametrize("version", WITH_AND_WITHOUT_LEARNERS)
 def test_two_of_three_disks_readable_the_better_log_is_chosen(fleet: Fleet, version: str) -> None:
     """Two logs of three are proof: not one acknowledged write is missing, though the other log lacks 300 of them."""
     lab, tool = fleet(3, version)

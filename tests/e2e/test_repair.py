@@ -14,7 +14,8 @@ from tests.e2e.tool import Tool, leader_of, original_containers
 pytestmark = pytest.mark.lab
 
 # `make test` uses 3.3.25, which has no learners, where a member is replaced
-VERSIONS = (*(pytest.param(each, marks=pytest.mark.slow) for each in ("3.3.25", "3.4.23", "3.6.14", "3.7.1")), "3.5.30")
+VERSIONS = ("3.3.25", "3.7.1")
+"""The two ends are enough for the variations: a replacement runs on every version."""
 REPLACED = ("3.3.25", *(pytest.param(each, marks=pytest.mark.slow) for each in ("3.4.23", "3.6.14", "3.7.1", "3.5.30")))
 
 STOPPED = "until docker update --restart=always etcd; do sleep 0.2; done; docker stop etcd"
@@ -80,9 +81,8 @@ def test_a_member_with_other_content_is_replaced_without_an_alarm(at_work, serve
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("version", ["3.4.23", "3.5.16"])
-def test_a_healthy_cluster_at_work_gets_the_same_answers_twenty_times(at_work, version: str) -> None:
-    lab, tool, work = at_work(version)
+def test_a_healthy_cluster_at_work_gets_the_same_answers_twenty_times(at_work) -> None:
+    lab, tool, work = at_work()
     written(lab)
     saved(tool, "nightly")
     lab.client().delete("/before/")

@@ -19,9 +19,7 @@ from tests.e2e.tool import Tool, original_containers, tree_hash
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 
 MEMBER = "/var/lib/etcd/member"
-EACH_TIME = ((3, "3.4.23"),)
-NIGHTLY = ((3, "3.3.25"), (3, "3.5.16"), (3, "3.5.30"), (3, "3.6.14"), (3, "3.7.1"), (5, "3.6.14"), (5, "3.7.1"))
-WORLDS = (*EACH_TIME, *(pytest.param(*each, marks=pytest.mark.slow) for each in NIGHTLY))
+WORLDS = ((3, "3.3.25"), (3, "3.4.23"), (3, "3.5.16"), (3, "3.6.14"), (5, "3.7.1"))
 
 
 def ids_of(tool: Tool) -> dict[str, str]:

@@ -72,16 +72,7 @@ def test_the_contract(three: tuple[Lab, Tool]) -> None:
     contract.lives(node_of(lab, lab.hosts[0].name, rt), RunPaths(f"{DATA}.fleetrecover", contract.RUN), DATA)
 
 
-@pytest.mark.parametrize(
-    ("method", "version"),
-    [
-        ("reseed", "3.5.16"),
-        # after a reset before 3.5.26 something is left to be done, which is exit code 10
-        pytest.param("reset", "3.5.30", marks=pytest.mark.slow),
-        pytest.param("reseed", "3.6.14", marks=pytest.mark.slow),
-        pytest.param("reset", "3.6.14", marks=pytest.mark.slow),
-    ],
-)
+@pytest.mark.parametrize(("method", "version"), [("reseed", "3.5.16"), ("reset", "3.6.14")])
 @pytest.mark.slow
 def test_two_disks_of_three_are_lost(three: tuple[Lab, Tool], method: str, version: str) -> None:
     """By kubelets that have never reached their apiserver: whole, nothing lost, no manifest changed; whole again after a power

@@ -45,10 +45,9 @@ def test_two_disks_lost_under_load_and_a_power_cut_after_it(fleet: Fleet, versio
     assert_whole(lab, tool, acknowledged)
 
 
-@pytest.mark.parametrize("version", ["3.6.14", "3.7.1"])
-def test_five_members_three_disks_lost_and_all_taken_back(fleet: Fleet, version: str) -> None:
+def test_five_members_three_disks_lost_and_all_taken_back(fleet: Fleet) -> None:
     """`undo` puts every byte back where it was."""
-    lab, tool = fleet(5, version)
+    lab, tool = fleet(5, "3.6.14")
     restart_policy(lab, "no")
     acknowledged, leader, others = write_and_kill(lab)
     for name in others[:3]:

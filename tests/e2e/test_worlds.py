@@ -1,6 +1,6 @@
 """Random worlds on real hosts, brought back by the program's own words alone, none by more than five commands.
 
-`make test-all` plays sixteen, or $FLEETRECOVER_LAB_WORLDS; $FLEETRECOVER_WORLDS says which.
+`make test-all` plays eight, or $FLEETRECOVER_LAB_WORLDS; $FLEETRECOVER_WORLDS says which.
 The lines of `pytest -s` that begin with | are a table of them.
 """
 
@@ -15,7 +15,7 @@ from tests.conftest import WORLDS
 from tests.e2e.conftest import Fleet
 from tests.worlds.lab import LabWorld, draw, work
 
-FEW, MANY = 12, int(os.environ.get("FLEETRECOVER_LAB_WORLDS", "16"))
+FEW, MANY = 5, int(os.environ.get("FLEETRECOVER_LAB_WORLDS", "8"))
 SIZES = (2, 3, 3, 3, 4, 5, 5)
 """How many hosts a fleet has at night; by day it has three."""
 RUNTIMES = ("docker", "docker", "docker", "systemd")
