@@ -7,6 +7,7 @@ import gc
 import importlib
 import os
 import random
+import signal
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
@@ -62,10 +63,13 @@ def pytest_configure(config: pytest.Config) -> None:
     os.environ["LANGUAGE"] = "en"  # whoever runs them may have another locale
 
 
+@pytest.hookimpl(tryfirst=True)
 def pytest_sessionstart(session: pytest.Session) -> None:
-    """Told at the beginning, so that a failure can be had again."""
+    """Print the seed, so that a failure can be repeated. This runs before the workers start."""
     if not hasattr(session.config, "workerinput"):
         session.config.get_terminal_writer().line(f"{SEED}={os.environ[SEED]}")
+        # A background job ignores Ctrl-C, and so would every process that a test interrupts.
+        signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
 _cases: Counter[str] = Counter()
