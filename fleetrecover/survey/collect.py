@@ -101,6 +101,9 @@ def _take(
         return survey
     from fleetrecover.survivor.evidence import may_be_electing  # noqa: PLC0415 - imported while the nodes answer
 
+    if not survey.healthy and any(map(_read_timed_out, survey.nodes)):
+        # A member names its leader before the read. If the quorum was only just lost, it has noticed by now.
+        survey = _complete(fleet, transport, logs, memory)
     electing = may_be_electing(survey)
     young = frozenset() if electing else just_started(survey)
     if not electing and not young:
@@ -125,6 +128,11 @@ def _complete(fleet: Fleet, transport: Transport, logs: bool, memory: ReadCache)
     """Read every node, and then what depends on the facts of the others."""
     survey = with_etcd_users(_look(fleet, transport, logs, memory), transport)
     return _with_donors(_with_future_certificates(survey, transport), transport) if logs else survey
+
+
+def _read_timed_out(node: NodeFacts) -> bool:
+    """Return whether a member named a leader, and then did not answer a linearizable read in time."""
+    return node.status is not None and "deadline exceeded" in (node.status.problem or "")
 
 
 def _told(transport: Transport, names: Sequence[str], most: float) -> AbstractContextManager[None]:
@@ -489,7 +497,10 @@ def _with_status(
     if said.leader:
         reader.foresee(_live(fleet, reader, node, result))
         [answer] = reader.batch([ctl.health()])
-        healthy, why = bool(reader.attempt(ctl.health(), answer)[0]), answer.error_text[-200:]
+        healthy = bool(reader.attempt(ctl.health(), answer)[0])
+        # etcdctl logs each retry as JSON before it states the error.
+        errors = [line for line in answer.error_text.splitlines() if not line.startswith('{"level"')]
+        why = ("\n".join(errors) or answer.error_text)[-200:]
     status = EtcdStatus(
         version=said.version,
         member_id=said.header.member_id,

@@ -23,7 +23,9 @@ def hardened(fleet):
         yield lab, tool
     finally:
         for host in lab.hosts:
-            lab.shell(host.name, f"rm -f /usr/local/bin/chown; chown -R 0:0 /etc/kubernetes/ssl {DATA}")
+            lab.shell(
+                host.name, f"rm -f /usr/local/bin/chown; mkdir -p {DATA}; chown -R 0:0 /etc/kubernetes/ssl {DATA}"
+            )
 
 
 @pytest.mark.parametrize("method", ["reseed", "reset", "restore"])

@@ -11,13 +11,16 @@ from fleetrecover.cluster.run_data import backup_is_evidence
 from fleetrecover.commands.probes import WalFile
 from fleetrecover.errors import FormatError, RemoteError
 from fleetrecover.facts import RESET, RESTORE, NodeFacts, RunDir, RunManifest
-from fleetrecover.model import Host
-from fleetrecover.survey.collect import REREADS, just_started, read_again, read_early
+from fleetrecover.model import Fleet, Host
+from fleetrecover.survey.collect import REREADS, just_started, read_again, read_early, take_survey
 from fleetrecover.survey.reader import NodeReader, read_remote_db
 from tests.etcd.writers import etcd_db
 from tests.fakes.local import LocalTransport
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, node, status, survey
+from tests.fakes.transport import FakeTransport, failed
+from tests.survey.builders import sound
+from tests.survey.test_round_trips import live
 
 STOPPED = {"containers": (container("exited"),)}
 
@@ -25,6 +28,20 @@ STOPPED = {"containers": (container("exited"),)}
 def early(*nodes: NodeFacts) -> set[str]:
     """Which of them are read again."""
     return set(read_early(survey(*nodes).fleet, nodes, dict.fromkeys((node.name for node in nodes), 0)))
+
+
+@pytest.mark.parametrize("leader_then", [0, 1])
+def test_a_leader_that_was_named_before_a_read_timed_out_is_asked_for_again(leader_then):
+    led = live(2)["endpoint-status"]
+    answers = {
+        "containers": sound(2)["containers"].replace('"exited"', '"running"'),
+        "endpoint-status": [led, led.replace('"leader": 1', f'"leader": {leader_then}')],
+        "endpoint-health": failed(1, '{"level":"warn","attempt":0}\nx is unhealthy: context deadline exceeded'),
+    }
+    transport = FakeTransport({"etcd2": sound(2) | live(2) | answers})
+    [seen] = take_survey(Fleet("prod", (Host("etcd2", "10.0.0.2"),)), transport).nodes
+    assert seen.status.leader_id == leader_then
+    assert seen.status.problem == ("x is unhealthy: context deadline exceeded" if leader_then else "it has no leader")
 
 
 class TestReadAgain:
