@@ -88,6 +88,7 @@ def _no_real_home(request: pytest.FixtureRequest, empty_home: Path) -> Iterator[
         yield
 
 
+@pytest.hookimpl(trylast=True)  # below the durations, where it is seen
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     reasons = Counter(
         str(report.longrepr[-1]).partition(UNAVAILABLE)[2] for report in terminalreporter.stats.get("skipped", ())
