@@ -287,7 +287,7 @@ def run(count: int, seed: int = 1) -> dict[str, Score]:
         chance = random.Random(f"{seed}/{number}")
         data = target.make(chance)
         score = scores[target.name]
-        started = time.perf_counter()
+        started = time.thread_time()  # not the clock, which also runs while a busy machine does other work
         try:
             target.read(data)
         except FormatError:
@@ -296,7 +296,7 @@ def run(count: int, seed: int = 1) -> dict[str, Score]:
             print(f"input {number} of seed {seed} ({target.name}), {len(data)} bytes: {data[:200].hex()}…")
             raise
         score.seen += 1
-        score.slowest = max(score.slowest, time.perf_counter() - started)
+        score.slowest = max(score.slowest, time.thread_time() - started)
     return scores
 
 

@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from fleetrecover.errors import FormatError
-from fleetrecover.etcd import entries, wal
+from fleetrecover.etcd import entries, frames, wal
 from fleetrecover.etcd.frames import SECTOR, _claimed_length, frame_record
 from fleetrecover.etcd.log import Broken, HardState, Position, V2Left, compare_logs
 from fleetrecover.etcd.membership import Attributes, Change, ClusterVersion, ConfChange, Member, Roster, removals_behind
@@ -810,18 +810,25 @@ def test_huge_conf_state_is_refused() -> None:
 
 
 @pytest.mark.long
-@pytest.mark.timeout(60)
-def test_search_for_later_flushes_is_bounded() -> None:
+def test_search_for_later_flushes_is_bounded(monkeypatch) -> None:
     """Behind a torn record, heads of records that each claim megabytes, so that each would have to be hashed."""
     start = cluster().entries(2, 4, 6).state(2, 1, 5).done()[0][1].rstrip(b"\0")
     start += bytes(-len(start) % 8)
     size = 6 << 20
     claim = (size - 64) // 8 * 8
-    head = claim.to_bytes(8, "little") + b"\x08\x02\x10\xff\xff\xff\xff\x0f\x1a" + b"\xf0\xff\xff\x02"
+    head = claim.to_bytes(8, "little") + b"\x08\x02\x10\xff\xff\xff\xff\x0f\x1a" + write_varint(claim - 13)
     small = (16).to_bytes(8, "little") + b"\x08\x02\x10\xff\xff\xff\xff\x0f\x1a\x06......"
     block = small.ljust(24, b".") + head.ljust(24, b".")
-    log = try_read_log([(FIRST, start + bytes(512) + block * (2 * size // len(block)))])
-    assert isinstance(log, Broken | wal.Log)
+    hashed, checksum = [], frames.crc32c
+
+    def counted(data, crc):
+        hashed.append(len(data))
+        assert sum(hashed) <= frames._HASH_BUDGET
+        return checksum(data, crc)
+
+    monkeypatch.setattr(frames, "crc32c", counted)
+    wal.try_read_log([(FIRST, start + bytes(512) + block * (2 * size // len(block)))])
+    assert claim - 13 in hashed, "the search must reach these records"
 
 
 @pytest.mark.parametrize("kind", [0, 1])
