@@ -6,8 +6,10 @@ poll every 10 ms, and reread known_hosts for each host.
 
 from __future__ import annotations
 
+import getpass
 import io
 import logging
+import os
 import select
 import threading
 import time
@@ -66,6 +68,7 @@ class SshTransport(Carrier):
         bulk_client: str | None = None,
     ) -> None:
         super().__init__(fleet, settings or TargetResolver(fleet))
+        _ensure_user_name()
         self._sleep = sleep
         self._timeout = fleet.ssh.connect_timeout
         self._client = find_client() if bulk_client is None else bulk_client
@@ -229,6 +232,14 @@ class SshTransport(Carrier):
             except OSError as error:
                 raise failures.unreadable_known_hosts(target, error) from error
         return self._known[paths]
+
+
+def _ensure_user_name() -> None:
+    """Name a UID that is not in /etc/passwd, as in a pod with `runAsUser`. Fabric and Paramiko fail without a name."""
+    try:
+        getpass.getuser()
+    except (KeyError, OSError):  # OSError from Python 3.13 on
+        os.environ["LOGNAME"] = str(os.getuid())
 
 
 class _Greeting:

@@ -386,6 +386,13 @@ def test_nobody_listens() -> None:
     assert "connection refused" in refusal(nowhere(free_port()), Unreachable).message
 
 
+def test_a_uid_without_a_name_can_connect(monkeypatch) -> None:
+    for variable in ("LOGNAME", "USER", "LNAME", "USERNAME"):
+        monkeypatch.setenv(variable, "")
+    monkeypatch.setattr("pwd.getpwuid", {}.__getitem__)
+    assert "connection refused" in refusal(nowhere(free_port()), Unreachable).message
+
+
 def test_a_name_that_does_not_exist() -> None:
     error = refusal(nowhere(22, "no-such-host.invalid", timeout=30), Unreachable)
     assert "no-such-host.invalid" in error.message
