@@ -19,6 +19,8 @@ from fleetrecover.language import speak
 
 pytest_plugins = ["tests.machine"]
 
+gc.disable()  # until `pytest_collection_finish`: imports and collection create little garbage
+
 settings.register_profile("no-clock", deadline=None)
 settings.load_profile("no-clock")
 """No test fails by being slow: on a busy machine the first example of a test may take a second."""
@@ -77,7 +79,7 @@ _cases: Counter[str] = Counter()
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_itemcollected(item: pytest.Item) -> None:
-    """Turn `sampled(first, every=2)` into `long` and `slow` on each case, early enough for `-m` to see them.
+    """Turn `sampled(first, every=3)` into `long` and `slow` on each case, early enough for `-m` to see them.
 
     The first `first` cases keep their tier. Of the others, one in `every` is long and the rest are slow.
     """
@@ -88,7 +90,7 @@ def pytest_itemcollected(item: pytest.Item) -> None:
     beyond = _cases[test] - marker.kwargs["first"]
     _cases[test] += 1
     if beyond >= 0:
-        item.add_marker(pytest.mark.slow if beyond % marker.kwargs.get("every", 2) else pytest.mark.long)
+        item.add_marker(pytest.mark.slow if beyond % marker.kwargs.get("every", 3) else pytest.mark.long)
 
 
 @pytest.hookimpl(wrapper=True)
@@ -102,10 +104,10 @@ def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> 
 
 
 def pytest_collection_finish() -> None:
-    """Thousands of tests are there until the end: nothing gained by looking through them with every collection of garbage."""
-    gc.collect()
+    """Keep the garbage collector away from the modules and the collected tests, which live until the end."""
     gc.freeze()
     gc.set_threshold(50_000, 20, 20)
+    gc.enable()
 
 
 @pytest.hookimpl(trylast=True)
