@@ -155,6 +155,7 @@ def world(tmp_path: Path, version: str = "3.5.16", shell: list[str] | None = Non
     ("version", "shell"),
     [pytest.param("3.3.25", SHELLS[0], id="3.3.25"), *(pytest.param("3.5.16", shell, id=shell[0]) for shell in SHELLS)],
 )
+@pytest.mark.sampled(first=0)
 def test_every_host_gets_it_as_its_own_members_and_it_is_adopted(
     version: str, shell: list[str], tmp_path: Path
 ) -> None:

@@ -23,14 +23,17 @@ def command(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return forked.command(tmp_path_factory.mktemp("bin") / "fleetrecover")
 
 
+def fifths():
+    """`make test` runs the first fifth of each kind: each command is a process of its own, each node an sshd."""
+    for kind in KINDS:
+        names = sorted(path.parent.name for path in HERE.glob(f"{kind}-*/case.json"))
+        for part in range(min(5, len(names))):
+            yield pytest.param(names[part::5], id=f"{part}-{kind}", marks=[pytest.mark.slow] if part else [])
+
+
 @pytest.mark.lab
-@pytest.mark.parametrize("kind", KINDS)
-@pytest.mark.parametrize("part", [0, *(pytest.param(each, marks=pytest.mark.slow) for each in (1, 2, 3, 4))])
-def test_what_is_right_for_each(command: Path, kind: str, part: int) -> None:
-    """`make test` tries a fifth of the cases: each command is a process of its own, each node an sshd."""
-    names = sorted(path.parent.name for path in HERE.glob(f"{kind}-*/case.json"))[part::5]
-    if not names:
-        pytest.skip(f"there are too few cases of {kind}")
+@pytest.mark.parametrize("names", list(fifths()))
+def test_what_is_right_for_each(command: Path, names: list[str]) -> None:
     done = subprocess.run(
         [sys.executable, str(HERE / "try"), "--fleetrecover", str(command), *names],
         capture_output=True,

@@ -327,7 +327,7 @@ def newest(node: Node) -> str:
     return dict(line.partition("=")[::2] for line in lines)["name"]
 
 
-@pytest.mark.long
+@pytest.mark.sampled(first=0, every=4)
 @pytest.mark.parametrize("keep", [1, 2, 6])
 def test_a_clock_that_was_ahead(shell: list[str], tmp_path: Path, keep: int) -> None:
     """Names of a time that is yet to come are the oldest: else each new one would be removed as it is written."""

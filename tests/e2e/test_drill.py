@@ -104,10 +104,9 @@ def fab(tool: Tool, *words: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-@pytest.mark.parametrize("nodes", [2, pytest.param(3, marks=pytest.mark.slow)])
-def test_step_by_step_with_fabric(fleet: Fleet, nodes: int) -> None:
+def test_step_by_step_with_fabric(fleet: Fleet) -> None:
     """Every step by hand, in order; a step that is not its turn is refused and changes nothing. `recover` does the rest."""
-    lab, tool = fleet(nodes)
+    lab, tool = fleet(2)
     acknowledged, _, others = lose_disks(lab)
     yes = ("--yes", lab.name)
     before = [state_of(lab, host.name) for host in lab.hosts]

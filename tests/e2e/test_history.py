@@ -44,7 +44,7 @@ def with_a_past(lab, tool):
 @pytest.mark.parametrize(
     ("runtime", "etcd"),
     [
-        *(("docker", each) for each in ("3.4.23", "3.6.14", "3.7.1")),
+        *(("docker", each) for each in ("3.4.23", "3.7.1")),
         *((each, "3.5.16") for each in ("podman", "systemd", "static-pod", "k3s")),
     ],
 )

@@ -22,6 +22,7 @@ pytestmark = pytest.mark.lab
 MANIFESTS = "/etc/kubernetes/manifests"
 
 
+@pytest.mark.slow
 def test_one_command_restores_over_a_deleted_data_directory(fleet: Fleet) -> None:
     """The real kubelet has started an empty cluster there, and the API server has kept running."""
     lab, tool = fleet(1, "3.5.16", runtime="static-pod", kubernetes_version="1.34.3")

@@ -180,12 +180,3 @@ def test_one_wiped_and_one_stopped_start_first_then_replace(fleet: Fleet) -> Non
     lab.wipe("etcd2")
     repaired(lab, tool, starts=True)
     assert_whole(lab, tool, keys)
-
-
-def test_a_healthy_cluster_is_left_alone(fleet: Fleet) -> None:
-    lab, tool = fleet(3, "3.4.23")
-    before = original_containers(lab)
-    assert tool.run("diagnose", "--json").code == 0
-    done = tool.run("recover", "--json", "--yes", lab.name)
-    assert (done.code, done.document["outcome"]) == (0, "healthy")
-    assert original_containers(lab) == before

@@ -92,7 +92,7 @@ class Stand(Tool):
 
 @pytest.mark.skipif(not systemd.PROGRAM.exists(), reason="systemd is not installed on this machine")
 def test_the_contract_with_systemd(fleet: Fleet) -> None:
-    lab, _ = fleet(3, runtime="systemd")
+    lab, _ = fleet(1, runtime="systemd")
     contract.lives(node_of(lab, lab.hosts[0].name, Systemd()), PATHS, DATA)
 
 

@@ -96,7 +96,8 @@ def test_with_every_container_gone_the_survivors_is_built_from_a_snapshot_of_our
         assert "--initial-cluster-state=existing" in built["command"]
 
 
-@pytest.mark.parametrize("evidence", ["directory", pytest.param("snapshot", marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize("evidence", ["directory", "snapshot"])
 def test_a_wiped_cluster_is_not_healthy_beside_fuller_data_and_one_command_brings_that_back(
     fleet: Fleet, evidence: str
 ):

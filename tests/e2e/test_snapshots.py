@@ -198,6 +198,7 @@ def test_without_quorum_it_saves_and_a_restore_brings_the_clients_back(at_work) 
     assert discarded not in work.watched
 
 
+@pytest.mark.slow
 def test_a_compressed_copy_of_a_database_is_previewed_and_restored(fleet: Fleet) -> None:
     """The copy lies outside the snapshot directory, and is of a cluster that was compacted and has a lease."""
     lab, tool = fleet(1, "3.5.16")

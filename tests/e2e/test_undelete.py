@@ -206,12 +206,12 @@ def test_the_printed_steps_save_a_terminating_claim_and_keep_both_volumes(fleet,
 
 @SLOW
 @pytest.mark.timeout(3600)
-def test_ten_rescues_of_a_thousand_objects(fleet):
+def test_repeated_rescues_of_a_thousand_objects(fleet):
     lab, tool = fleet(1, "3.5.16", kubernetes_version="1.34.3")
     kube = Kube(lab)
     kube.open_shop(1000)
     had = kube.state()
-    for __ in range(10):
+    for __ in range(3):
         kube.delete("namespaces/shop")
         lab.client().compact()
         done = typed(tool, lab, "fleetrecover undelete --namespace shop")

@@ -80,7 +80,9 @@ def test_members_agree_and_an_old_revision_keeps_its_hash(pair: Cluster) -> None
     assert (answer.error_text, len(answer.text) < 100) == ("", True), "nothing but the hash leaves the node"
 
 
-@pytest.mark.parametrize("shell", [("sh",), pytest.param(("bash",), marks=pytest.mark.slow), ("busybox", "sh")])
+@pytest.mark.parametrize(
+    "shell", [("busybox", "sh"), *(pytest.param((each,), marks=pytest.mark.slow) for each in ("sh", "bash"))]
+)
 def test_every_key_counts_on_whichever_page_it_is(pair: Cluster, shell: Sequence[str]) -> None:
     node = pair.nodes[0]
     for key in ODD_KEYS:

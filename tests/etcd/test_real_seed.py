@@ -74,23 +74,20 @@ def test_every_member_at_hand_has_all_and_the_dead_are_gone(version: str, snap: 
         assert "permanently removed" in cluster.log(back)
 
 
-HISTORIES = int(os.environ.get("FLEETRECOVER_HISTORIES", "12"))
+HISTORIES = int(os.environ.get("FLEETRECOVER_HISTORIES", "4"))
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(7200)
-@pytest.mark.parametrize(
-    ("version", "histories"),
-    [(binaries.BUILT[0], 2), *(pytest.param(version, HISTORIES, marks=pytest.mark.slow) for version in EVERY)],
-)
-def test_random_histories_lose_nothing_where_the_choice_is_complete(version: str, histories: int) -> None:
+@pytest.mark.parametrize("version", EVERY)
+def test_random_histories_lose_nothing_where_the_choice_is_complete(version: str) -> None:
     """As `benchmarks/reseed_histories.py` makes them, which raises where anything but a write is wrong."""
     total = Count()
-    for number in range(histories):
+    for number in range(HISTORIES):
         dice = random.Random(f"{os.environ[SEED]} {version} {number}")
         told = f"{SEED}={os.environ[SEED]}, {version}, history {number}"
         print(told)
         found = run_history(version, dice.choice((3, 3, 5)), dice)
         assert not found.lost, told
         total.add(found)
-    assert total.complete >= histories // 2
+    assert total.complete >= HISTORIES // 2

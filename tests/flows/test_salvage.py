@@ -205,10 +205,12 @@ CASES = [
 
 
 @pytest.mark.parametrize(("version", "name"), CASES)
+@pytest.mark.sampled(first=0, every=2)
 def test_every_write_is_saved(pasts, hosts, version, name):
     row = ROWS[name]
     past = pasts(version, row.aged)
-    hosts.add(past, *row.faults)
+    inspected = local.inspect(hosts.add(past, *row.faults))
+    assert row.says in inspected.damage and inspected.sound is (not row.says)
     if row.backup:
         shutil.copy(past.backup, hosts.snapshots)
     node = hosts.examine()
@@ -656,6 +658,7 @@ def busy_client(client, rng):
 
 
 @pytest.mark.parametrize("version", binaries.ALL)
+@pytest.mark.slow
 def test_an_undamaged_member_is_never_called_damaged(version, tmp_path, hosts):
     rng = random.Random(version)
     with Cluster(version, tmp_path, flags=damage.FLAGS) as cluster:
@@ -668,13 +671,6 @@ def test_an_undamaged_member_is_never_called_damaged(version, tmp_path, hosts):
             hosts.members["n1"] = cluster.nodes[0].data / "member"
             assert hosts.examine().damage == "" and "snapshot-fetch" not in hosts.transport.names
         assert local.inspect(cluster.nodes[0].data).db.revision > 100
-
-
-@pytest.mark.parametrize("name", ROWS)
-def test_inspect_finds_the_same_damage(pasts, hosts, name):
-    row = ROWS[name]
-    found = local.inspect(hosts.add(pasts(USUAL, row.aged), *row.faults))
-    assert row.says in found.damage and found.sound is (not row.says)
 
 
 # --- random damage ---
@@ -735,15 +731,13 @@ def outcome_of(pasts, directory, seed, version, history):
 
 CLUSTERS = [(version, history) for version in damage.OLDER for history in damage.HISTORIES]
 SEEDS = [
-    pytest.param(USUAL, "plain", range(15), id="sample"),
-    *(
-        pytest.param(*each, range(20 + 25 * number, 45 + 25 * number), id="-".join(each), marks=pytest.mark.slow)
-        for number, each in enumerate(CLUSTERS)
-    ),
+    pytest.param(*each, range(20 + 25 * number, 45 + 25 * number), id="-".join(each))
+    for number, each in enumerate(CLUSTERS)
 ]
 
 
 @pytest.mark.parametrize(("version", "history", "seeds"), SEEDS)
+@pytest.mark.slow
 def test_random_damage_is_never_silently_short(pasts, tmp_path, version, history, seeds):
     """`pytest -rP` shows how often each outcome occurred."""
     outcomes = Counter()

@@ -159,7 +159,7 @@ def worlds() -> Iterator[tuple[FakeFleet, RecoverOptions]]:
             yield left_behind(running=running, keep=keep), RecoverOptions()
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_every_world_of_the_fakes(monkeypatch: pytest.MonkeyPatch) -> None:
     count = 0
     for fleet, wish in worlds():

@@ -34,7 +34,8 @@ def free_port() -> int:
 
 def make_key(path: Path, *, passphrase: str = "", kind: str = "ed25519") -> Path:
     """Make a key pair; return the path of the private half."""
-    subprocess.run(["ssh-keygen", "-q", "-t", kind, "-N", passphrase, "-C", "test", "-f", str(path)], check=True)
+    size = ["-b", "2048"] if kind == "rsa" else []  # the default takes seconds
+    subprocess.run(["ssh-keygen", "-q", "-t", kind, *size, "-N", passphrase, "-C", "test", "-f", str(path)], check=True)
     return path
 
 

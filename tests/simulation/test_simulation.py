@@ -20,25 +20,31 @@ from tests.simulation.disks import written
 from tests.simulation.judge import Count, history
 from tests.simulation.raft import TAMPERS, Cluster, log_of
 
-HISTORIES = 3000
-
-
-@pytest.fixture(scope="module")
-def counted() -> Count:
-    count = Count()
-    for number in range(HISTORIES):
-        history(f"check-{number}", count)
-    return count
+IN_A_THOUSAND = {
+    "complete": 2667,
+    "old_complete": 2667,
+    "best_lost": 167,
+    "acknowledged": 6667,
+    "sure": 3334,
+    "tampered": 100,
+    "split": 34,
+    "forgetful": 4,
+    "hidden": 167,
+}
+"""How often each outcome must occur, so that the histories exercise the whole proof."""
 
 
 @pytest.mark.long
-def test_no_acknowledged_write_is_lost_where_the_choice_says_so(counted: Count) -> None:
+@pytest.mark.parametrize("thousands", [1, pytest.param(3, marks=pytest.mark.slow)])
+def test_no_acknowledged_write_is_lost_where_the_choice_says_so(thousands: int) -> None:
+    counted = Count()
+    for number in range(1000 * thousands):
+        history(f"check-{number}", counted)
     assert counted.failures == []
     assert counted.wrong == 0
-    assert counted.complete > 8000
-    assert counted.best_lost > 500
-    assert counted.acknowledged > 20000
-    assert counted.sure > 10000
+    assert counted.old_lost > 0, "these histories cannot tell a good rule from a bad one"
+    for outcome, least in IN_A_THOUSAND.items():
+        assert getattr(counted, outcome) > least * thousands, outcome
 
 
 @pytest.mark.parametrize("seed", ["77-19355", "2436538994-68560", "2436538994-72949"])
@@ -72,21 +78,6 @@ def test_a_seam_behind_a_snapshot_is_told_by_no_log() -> None:
     count = Count()
     history("20261225-75029", count)
     assert (count.failures, count.outside) == ([], 4)
-
-
-@pytest.mark.long
-def test_the_old_electorates_lose_writes_in_the_same_histories(counted: Count) -> None:
-    """So the histories can tell a good rule from a bad one."""
-    assert counted.old_complete > 8000
-    assert counted.old_lost > 0
-
-
-@pytest.mark.long
-def test_disks_that_were_tampered_with_are_there_and_noticed(counted: Count) -> None:
-    assert counted.tampered > 300
-    assert counted.split > 100
-    assert counted.forgetful > 10
-    assert counted.hidden > 500
 
 
 # --- the model can fail ---

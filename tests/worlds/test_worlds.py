@@ -28,9 +28,10 @@ from tests.worlds.lives import Life, live
 from tests.worlds.people import live_with_people, renaming
 from tests.worlds.seams import exchanged
 
-LIVES = 40
-WORLDS = 100
-"""`make test` plays so many; `make test-all` plays three times as many more, and `make generated` 100,000."""
+LIVES = 16
+WORLDS = 40
+PARTS = [0, *(pytest.param(part, marks=pytest.mark.slow) for part in range(1, 10))]
+"""`make test` plays one part, `make test-all` all ten, and `make generated` 100,000 worlds."""
 
 
 @pytest.fixture
@@ -40,7 +41,7 @@ def product() -> Iterator[None]:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("part", [0, *(pytest.param(n, marks=pytest.mark.slow) for n in (1, 2, 3))])
+@pytest.mark.parametrize("part", PARTS)
 def test_worlds(product: None, part: int) -> None:
     """No invariant is broken but in ways that are written down as known."""
     first = int(os.environ[WORLDS_SEED]) * 1000 + part * WORLDS
@@ -55,7 +56,7 @@ def test_worlds(product: None, part: int) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("part", [0, *(pytest.param(n, marks=pytest.mark.slow) for n in (1, 2, 3))])
+@pytest.mark.parametrize("part", PARTS)
 @pytest.mark.parametrize(("kind", "lived"), [("lives", live), ("people", live_with_people)])
 def test_lives(product: None, part: int, kind: str, lived: Callable[[int], Life]) -> None:
     """Whatever is typed in whatever order, over several outages: nothing that was acknowledged vanishes from the last disk.
