@@ -2,8 +2,8 @@
 VENV ?= .venv
 BIN := $(VENV)/bin
 READY := $(VENV)/.ready
-# a recovery waits for elections half of its time, so more labs than cores run well beside each other
-JOBS ?= 5
+# two workers recover clusters, and two run the other tests while those wait (tests/conftest.py)
+JOBS ?= 4
 # whether this machine allows a lab: asked before any package is installed
 PROBE := $(BIN)/python -m fleetrecover.lab.install --probe
 
@@ -65,7 +65,7 @@ test-all: export PYTEST_ADDOPTS += --hypothesis-seed=$(FLEETRECOVER_SEED)
 test-all: test  ## every test, on fixed seeds
 	@command -v debootstrap >/dev/null || ! $(PROBE) 2>/dev/null \
 	  || DEBIAN_FRONTEND=noninteractive apt-get install -qq --yes debootstrap debian-archive-keyring >/dev/null
-	@$(BIN)/pytest -m slow -n 4 --dist worksteal --no-loadscope-reorder --durations=15
+	@$(BIN)/pytest -m slow -n $(JOBS) --dist worksteal --no-loadscope-reorder --durations=15
 
 generated: FLEETRECOVER_SEED ?= 1
 generated: $(READY)  ## 100,000 outages, 100,000 Raft histories and a million damaged files: hours

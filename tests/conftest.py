@@ -110,32 +110,41 @@ def pytest_collection_finish() -> None:
     gc.enable()
 
 
+FLEET_WORKERS = 2
+"""A cluster uses the processor for as long as it runs, so more of them at once make each test cost more."""
+LONGEST = ("test_kubernetes.py", "test_undelete.py", "test_drill.py", "test_large_data.py", "test_recover.py")
+
+
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Start with the files that have the most tests on a fleet, then the other lab tests, so that workers end together.
+    """Start with the longest files, then the other lab tests, so that workers end together.
 
     The order within a file stays, and xdist keeps the whole order (--no-loadscope-reorder).
     """
-    on_a_fleet = Counter(item.path for item in items if "fleet" in item.fixturenames and item.get_closest_marker("lab"))
     on_the_lab = {item.path for item in items if item.get_closest_marker("lab")}
-    items.sort(key=lambda item: (-on_a_fleet[item.path], item.path not in on_the_lab))
+    items.sort(key=lambda item: (item.path not in on_the_lab, item.path.name not in LONGEST))
     items[:] = dealt(items, int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1")))
 
 
 def dealt(items: Sequence[pytest.Item], workers: int) -> list[pytest.Item]:
-    """In such an order that each of the parts, one a worker, into which xdist cuts it has its share of the files on the lab.
+    """Order the tests for xdist, which gives each worker one equal part: the first parts begin with the tests on a fleet.
 
-    They come first in each. Those wait for elections half of their time; what only computes is left for the end, when
-    whoever is idle takes it from the others.
+    Those workers reuse their labs, and the others compute while a cluster waits. An idle worker takes over the end of a part.
     """
-    files = list(dict.fromkeys(item.path for item in items if item.get_closest_marker("lab")))
-    place = {path: number % workers for number, path in enumerate(files)}
+    files = list(
+        dict.fromkeys(item.path for item in items if "fleet" in item.fixturenames and item.get_closest_marker("lab"))
+    )
+    place = {path: number % min(workers, FLEET_WORKERS) for number, path in enumerate(files)}
     rest = [item for item in items if item.path not in place]
     found: list[pytest.Item] = []
     for worker in range(workers):
         mine = [item for item in items if place.get(item.path) == worker]
         size = (len(items) - len(found)) // (workers - worker)
-        free = max(0, size - len(mine))
-        found += [*mine, *rest[:free]]
-        rest = rest[free:]
+        free = min(len(rest), max(0, size - len(mine)))
+        if mine:  # it gets the last tests, and leaves the other lab tests to workers that can start them now
+            found += [*mine, *rest[len(rest) - free :]]
+            del rest[len(rest) - free :]
+        else:
+            found += rest[:free]
+            del rest[:free]
     return found

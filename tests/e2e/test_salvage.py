@@ -30,7 +30,7 @@ def assembled(report):
 
 
 @pytest.mark.parametrize(
-    "runtime", ["docker", *(pytest.param(each, marks=pytest.mark.slow) for each in ("systemd", "static-pod"))]
+    "runtime", ["static-pod", *(pytest.param(each, marks=pytest.mark.slow) for each in ("systemd", "docker"))]
 )
 def test_the_only_member_has_a_torn_database(fleet, runtime):
     lab, tool = fleet(1, "3.5.16", runtime=runtime)
