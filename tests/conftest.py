@@ -19,8 +19,6 @@ from fleetrecover.language import speak
 
 pytest_plugins = ["tests.machine"]
 
-gc.disable()  # until `pytest_collection_finish`: imports and collection create little garbage
-
 settings.register_profile("no-clock", deadline=None)
 settings.load_profile("no-clock")
 """No test fails by being slow: on a busy machine the first example of a test may take a second."""
@@ -103,11 +101,16 @@ def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> 
             labs.popitem()[1].down()
 
 
-def pytest_collection_finish() -> None:
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Iterator[None]:
     """Keep the garbage collector away from the modules and the collected tests, which live until the end."""
-    gc.freeze()
-    gc.set_threshold(50_000, 20, 20)
-    gc.enable()
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.set_threshold(50_000, 20, 20)
+        gc.enable()
 
 
 FLEET_WORKERS = 2

@@ -306,6 +306,7 @@ FEW = [pytest.param(25, marks=pytest.mark.long), pytest.param(1, marks=pytest.ma
 """Each how many-th command is broken: a few each time, at night every one."""
 
 
+@pytest.mark.sampled(first=0, every=6)
 @pytest.mark.parametrize("stride", FEW)
 @pytest.mark.parametrize("before", [True, False], ids=["before", "after"])
 @pytest.mark.usefixtures("streamed")
@@ -391,6 +392,7 @@ class Line(LocalTransport):
         return done
 
 
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize(
     ("speed", "lacks", "encrypted", "packed"),
     [

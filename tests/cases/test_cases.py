@@ -23,16 +23,16 @@ def command(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return forked.command(tmp_path_factory.mktemp("bin") / "fleetrecover")
 
 
-def fifths():
-    """`make test` runs the first fifth of each kind: each command is a process of its own, each node an sshd."""
+def tenths():
+    """`make test` runs the first tenth of each kind: each command is a process of its own, each node an sshd."""
     for kind in KINDS:
         names = sorted(path.parent.name for path in HERE.glob(f"{kind}-*/case.json"))
-        for part in range(min(5, len(names))):
-            yield pytest.param(names[part::5], id=f"{part}-{kind}", marks=[pytest.mark.slow] if part else [])
+        for part in range(min(10, len(names))):
+            yield pytest.param(names[part::10], id=f"{part}-{kind}", marks=[pytest.mark.slow] if part else [])
 
 
 @pytest.mark.lab
-@pytest.mark.parametrize("names", list(fifths()))
+@pytest.mark.parametrize("names", list(tenths()))
 def test_what_is_right_for_each(command: Path, names: list[str]) -> None:
     done = subprocess.run(
         [sys.executable, str(HERE / "try"), "--fleetrecover", str(command), *names],

@@ -252,7 +252,7 @@ def test_age_never_removes_the_newest(shell: list[str], tmp_path: Path) -> None:
     assert node.names == {last}
 
 
-@pytest.mark.long
+@pytest.mark.sampled(first=0)
 def test_it_removes_nothing_when_the_cluster_was_emptied(shell: list[str], tmp_path: Path) -> None:
     """Its disks were emptied, and etcd serves anew: each good new snapshot would push out one of what there was."""
     node = Node(tmp_path, shell, keep=2)
@@ -290,7 +290,7 @@ def test_a_bump_counts_as_no_write(tmp_path: Path, revisions: tuple[int, ...], p
     assert (len(node.names) > 1) is paused
 
 
-@pytest.mark.long
+@pytest.mark.sampled(first=0)
 def test_it_goes_on_where_etcd_does_not_tell_its_revision(shell: list[str], tmp_path: Path) -> None:
     """Who has users and roles asks who we are: a snapshot can be taken all the same, and such a cluster was not emptied."""
     node = Node(tmp_path, shell, keep=2)

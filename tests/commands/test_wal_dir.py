@@ -372,6 +372,7 @@ def test_where_no_container_tells_of_it_any_more(place: Place) -> None:
 
 
 @pytest.mark.parametrize("place", ["beside"], indirect=True)
+@pytest.mark.slow
 def test_a_restore_puts_the_log_in_its_place(place: Place) -> None:
     """A snapshot is restored into one directory; killed anywhere, it comes to its two places."""
     adopt = adopt_restored(place.paths, str(place.data))

@@ -82,6 +82,7 @@ def assert_ready(lab: Lab, tool: Tool, written: dict[str, str]) -> None:
     assert_whole(lab, tool, written)
 
 
+@pytest.mark.slow
 def test_one_command_repairs_a_server_with_an_empty_disk(fleet: Fleet) -> None:
     lab, tool, written = as_installed(fleet)
     healthy = tool.run("diagnose", "--json")

@@ -90,6 +90,7 @@ class Stand(Tool):
         return self.run_anew(*words, timeout=timeout)
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not systemd.PROGRAM.exists(), reason="systemd is not installed on this machine")
 def test_the_contract_with_systemd(fleet: Fleet) -> None:
     lab, _ = fleet(1, runtime="systemd")

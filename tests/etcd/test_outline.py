@@ -130,9 +130,10 @@ def test_the_recorded_logs_of_real_members_read_alike(version):
 
 @pytest.mark.long
 @pytest.mark.parametrize("spoil", [fuzz.mutate, fuzz.reseal])
-def test_random_damage_is_judged_alike(spoil):
+@pytest.mark.parametrize("files", [30, pytest.param(150, marks=pytest.mark.slow)])
+def test_random_damage_is_judged_alike(spoil, files):
     dice, [(name, data)] = random.Random(1), busy(30, size=20).done()
-    for _ in range(150):
+    for _ in range(files):
         both_ways.compare([(name, spoil(dice, data))])
 
 

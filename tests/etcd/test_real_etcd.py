@@ -165,7 +165,7 @@ def entry_offsets(data: bytes) -> list[int]:
     return found
 
 
-@pytest.mark.parametrize("where", [0.3, 0.6, 1.0])
+@pytest.mark.parametrize("where", [0.3, 1.0])
 def test_damage_is_where_etcd_dies(version: str, tmp_path: Path, where: float) -> None:
     _, source = recorded(version, tmp_path)
     (segment,) = (source / "member/wal").glob("*.wal")

@@ -248,6 +248,7 @@ def differences(before, after):
     }
 
 
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("leaves", [(30, 31, 32, -40), (30,)])
 def test_the_loss_of_a_truncated_database_is_called_unknown(pasts, hosts, leaves):
     """The WAL cannot name the keys that were written before it begins."""
@@ -272,6 +273,7 @@ def late_leaf_zeroed(member, _past):
     damage.overwrite(member / "snap/db", damage.leaves(member)[-40] * damage.PAGE, bytes(damage.PAGE))
 
 
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize(
     "faults", [[late_leaf_zeroed], [damage.middle_leaf_short], [damage.slightly_behind, damage.wrong_bytes_in_wal]]
 )
@@ -349,6 +351,7 @@ def started_in_vain(member, past):
         assert node.process.wait(60) != 0
 
 
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize(
     ("version", "more"),
     [
@@ -383,6 +386,7 @@ def started_without_wal(member, past):
         cluster.start_all()
 
 
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("fault", [damage.wal_deleted, started_without_wal])
 def test_the_database_of_another_member_is_replayed_with_the_longer_wal(pasts, hosts, fault):
     hosts.add(pasts(), damage.old_leaf_zeroed)
@@ -400,6 +404,7 @@ def another_value(member, _past):
     damage.overwrite(database, database.read_bytes().index(b"a1..", at), b"zz")
 
 
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize(
     ("own", "other", "backup", "base", "verified"),
     [
@@ -731,13 +736,15 @@ def outcome_of(pasts, directory, seed, version, history):
 
 CLUSTERS = [(version, history) for version in damage.OLDER for history in damage.HISTORIES]
 SEEDS = [
-    pytest.param(*each, range(20 + 25 * number, 45 + 25 * number), id="-".join(each))
-    for number, each in enumerate(CLUSTERS)
+    pytest.param(USUAL, "plain", range(15), id="sample"),
+    *(
+        pytest.param(*each, range(20 + 25 * number, 45 + 25 * number), id="-".join(each), marks=pytest.mark.slow)
+        for number, each in enumerate(CLUSTERS)
+    ),
 ]
 
 
 @pytest.mark.parametrize(("version", "history", "seeds"), SEEDS)
-@pytest.mark.slow
 def test_random_damage_is_never_silently_short(pasts, tmp_path, version, history, seeds):
     """`pytest -rP` shows how often each outcome occurred."""
     outcomes = Counter()

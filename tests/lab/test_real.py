@@ -85,6 +85,7 @@ def test_etcd_may_be_a_unit(runtime: str) -> None:
 
 
 class TestBreaking:
+    @pytest.mark.slow
     def test_a_power_cut_takes_everything_and_the_disk_stays(self, healthy: Lab) -> None:
         client = healthy.client()
         with client.writer(threads=4) as writer:
@@ -126,6 +127,7 @@ class TestBreaking:
         with pytest.raises(LabError, match="powered off"):
             lab.shell("etcd2", "true")
 
+    @pytest.mark.slow
     def test_dockerd_stops_with_its_containers_and_crashes_without(self, healthy: Lab) -> None:
         healthy.stop_dockerd("etcd1")
         assert host.etcd_pids(healthy.host("etcd1")) == []
@@ -144,6 +146,7 @@ class TestBreaking:
         assert lab.exec("etcd3", ["sh", "-c", "echo x >/var/lib/one-more"]).returncode == 0
         lab.shell("etcd3", "rm /var/lib/one-more")
 
+    @pytest.mark.slow
     def test_disks_and_files_that_are_not_what_they_were(self, lab: Lab) -> None:
         """As it is typed: a member that began anew, exchanged disks, a lost certificate, cron; the last two are taken back."""
 
@@ -180,6 +183,7 @@ class TestBreaking:
 
 
 class TestShapes:
+    @pytest.mark.slow
     def test_a_control_plane_and_an_internal_address(self, base: Path) -> None:
         lab = Lab.up("killed", nodes=1, directory=base, kubernetes=True, internal=True)
         names = lab.shell("etcd1", "docker ps --format {{.Names}} --filter status=running").split()
@@ -309,9 +313,8 @@ MOMENTS: dict[str, Callable[[Path, str], bool]] = {
 
 
 class TestCleanliness:
-    @pytest.mark.parametrize(
-        "moment", [pytest.param(each, marks=() if each == "at the end" else pytest.mark.slow) for each in MOMENTS]
-    )
+    @pytest.mark.slow
+    @pytest.mark.parametrize("moment", MOMENTS)
     def test_a_killed_up_is_cleared_away(self, base: Path, moment: str, tmp_path: Path) -> None:
         path, said = base / "killed", tmp_path / "said"
         with said.open("w") as sink:

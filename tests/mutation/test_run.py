@@ -34,6 +34,7 @@ def test_mutants_are_killed(tmp_path: Path) -> None:
     assert int(found[1]) > 0, said
 
 
+@pytest.mark.slow
 def test_where_no_test_enters_it_says_so(tmp_path: Path) -> None:
     code, said = told(tmp_path, "fleetrecover/planning/space.py", "--sample", "3", "--tests", "tests/util/test_text.py")
     assert code != 0

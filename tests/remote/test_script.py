@@ -217,7 +217,7 @@ def test_the_alarm_ends_the_whole_group(shell: Shell, script: str) -> None:
     assert left("sleep 4711", shell) == []
 
 
-@pytest.mark.sampled(first=0)
+@pytest.mark.sampled(first=0, every=6)
 def test_what_ignores_the_alarm_is_killed(shell: Shell) -> None:
     codes, _, _ = run(shell, Command("stubborn", 'trap "" TERM; sleep 4712; sleep 4712', timeout=1))
     assert codes == [TIMED_OUT]
@@ -390,7 +390,7 @@ def test_commands_that_end_soon_share_a_clock_which_is_gone_with_the_shell(shell
     assert left("sleep 4700", shell) == []
 
 
-@pytest.mark.sampled(first=0)
+@pytest.mark.sampled(first=0, every=6)
 def test_a_clock_that_rings_too_early_ends_nobody(shell: Shell) -> None:
     """It was wound for a command before: the one that runs has its own time, and its own exit code."""
     kept = Kept(shell)
@@ -415,7 +415,7 @@ def test_a_shell_whose_reader_has_gone_leaves_nothing_behind(shell: Shell) -> No
     assert left("sleep 4719", shell) == left("sleep 4720", shell) == []
 
 
-@pytest.mark.sampled(first=0)
+@pytest.mark.sampled(first=0, every=6)
 def test_a_shell_that_is_fed_nothing_more_ends_by_itself(shell: Shell) -> None:
     """Whoever was cut off for good cannot say so: its shell would wait for hours, as root."""
     idle = f"sleep {limits.IDLE_SHELL}"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import random
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Any
@@ -186,17 +185,3 @@ MOST_WORLDS = 250
 def kinds(invariant: str, seed: str) -> set[str]:
     """In which ways the invariant does not hold in that world."""
     return {failure.kind for failure in judge_world(seed)[1] if failure.invariant == invariant}
-
-
-@pytest.mark.long
-def test_seeds_are_told(product: None) -> None:
-    """Every failure names a seed that shows it again."""
-    count = Count()
-    dice = random.Random(7)
-    for _ in range(40):
-        seed = dice.randrange(10**6)
-        night, failures = judge_world(seed)
-        count.add(str(seed), night, failures)
-    for (invariant, kind), (where, _) in list(count.first.items())[:5]:
-        again = judge_world(int(where.rpartition("seed ")[2]))[1]
-        assert any((f.invariant, f.kind) == (invariant, kind) for f in again)

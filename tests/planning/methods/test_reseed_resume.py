@@ -70,7 +70,7 @@ def test_a_quorum_that_starts_first_comes_to_the_same_end(nodes: int, wiped: int
     assert interrupted_everywhere(fleet, replace(wish, writable_first=True)) > 0
 
 
-@pytest.mark.long
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("first", [False, True])
 @pytest.mark.parametrize(("wiped", "bare"), [(2, ("n2", "n3")), (2, ("n3",)), (0, ("n2", "n3")), (1, ("n2",))])
 def test_hosts_without_a_container_come_to_the_same_end(wiped: int, bare: tuple[str, ...], first: bool) -> None:
