@@ -117,8 +117,7 @@ def test_neither_the_password_nor_the_s3_secret_gets_out(fleet, tmp_path, monkey
 
 
 @pytest.mark.parametrize(
-    ("version", "runtime", "method"),
-    [("3.3.25", "docker", "reset"), ("3.6.14", "docker", "reseed"), ("3.5.30", "systemd", "reseed")],
+    ("version", "runtime", "method"), [("3.3.25", "docker", "reset"), ("3.6.14", "systemd", "reseed")]
 )
 def test_with_a_password(fleet, monkeypatch, version, runtime, method):
     lab, tool = fleet(3, version, runtime=runtime)

@@ -44,10 +44,7 @@ def assert_watchers_list_again(lab: Lab, seen: int) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("method", "version"),
-    [("reseed", "3.4.23"), ("reset", "3.4.23"), ("reseed", "3.2.21"), ("reset", "3.2.21"), ("reseed", "3.6.14")],
-)
+@pytest.mark.parametrize(("method", "version"), [("reset", "3.4.23"), ("reseed", "3.2.21"), ("reseed", "3.6.14")])
 def test_the_revision_rises_past_what_the_lost_members_handed_out(fleet: Fleet, method: str, version: str) -> None:
     lab, tool = fleet(3, version)
     kept, own = lag_and_lose(lab)

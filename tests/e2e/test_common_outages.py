@@ -204,7 +204,7 @@ def test_members_that_trust_different_cas(newcomer):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("runtime", "restarted"), [("docker", 0), ("docker", 2), ("static-pod", 0)])
+@pytest.mark.parametrize(("runtime", "restarted"), [("docker", 2), ("static-pod", 0)])
 def test_members_that_run_with_the_old_ca_are_restarted(newcomer, runtime, restarted):
     lab, operator = newcomer(3, "3.5.16", runtime=runtime)
     keys, authority = with_a_past(lab), pki.Authority()

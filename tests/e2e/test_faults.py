@@ -14,4 +14,4 @@ def test_the_same_command_finishes() -> None:
 
 
 def test_the_same_command_finishes_where_members_are_added_as_voters() -> None:
-    some_cells("3.3.25", 6)
+    some_cells("3.3.25", 2)

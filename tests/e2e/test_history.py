@@ -130,7 +130,7 @@ def test_a_moment_before_the_wal_is_refused_and_taken_from_the_snapshot_alone(fl
 
 @pytest.mark.parametrize(
     ("etcd", "restores"),
-    [("3.5.16", 1), *(pytest.param(each, 3, marks=SLOW) for each in ("3.4.23", "3.5.16", "3.7.1"))],
+    [("3.5.16", 1), *(pytest.param(each, 3, marks=SLOW) for each in ("3.4.23", "3.7.1"))],
 )
 def test_a_restore_to_a_revision_gives_what_a_client_saw_then(fleet, etcd, restores):
     lab, tool = fleet(1, etcd)

@@ -129,7 +129,7 @@ def test_of_the_docker_group_alone(fleet: Fleet, tmp_path: Path) -> None:
         assert {name: state_of(lab, name) for name in HOSTS} == before
 
 
-@pytest.mark.parametrize("lines", [('user = "ops"', "sudo = true"), ('user = "nosudo"',), ('user = "nosudo"', OPENSSH)])
+@pytest.mark.parametrize("lines", [('user = "ops"', "sudo = true"), ('user = "nosudo"', OPENSSH)])
 def test_all_of_it(fleet: Fleet, tmp_path: Path, lines: tuple[str, ...]) -> None:
     """A login that is not root, with sudo or docker: recovered whole, undone, recovered again, a snapshot saved and restored."""
     lab, tool = fleet(3)

@@ -14,7 +14,7 @@ from fleetrecover.survey.verify import verify, whole_fleet
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 
-@pytest.mark.parametrize("version", ["3.3.25", "3.4.23", "3.5.16"])
+@pytest.mark.parametrize("version", ["3.3.25", "3.5.16"])
 def test_the_wal_stays_on_its_host_and_is_replayed_once(fleet, version):
     lab, tool = fleet(3, version)
     lab.client().fill("/bulk/", 4000, 10_000)

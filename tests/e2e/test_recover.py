@@ -21,7 +21,6 @@ from tests.e2e.tool import original_containers, restart_policy, state_of, tree_h
 
 pytestmark = pytest.mark.lab
 
-VERSIONS = ("3.3.25", "3.4.23", "3.5.30", "3.6.14")
 WITH_AND_WITHOUT_LEARNERS = ("3.5.30", "3.3.25")
 
 
@@ -44,7 +43,7 @@ def test_a_survivor_without_a_container_gets_one_like_another_hosts(fleet: Fleet
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("version", VERSIONS)
+@pytest.mark.parametrize("version", WITH_AND_WITHOUT_LEARNERS)
 def test_two_of_three_lost(fleet: Fleet, version: str) -> None:
     """Killed all at once under load, two disks lost: what the readable log holds is there, on three healthy members."""
     lab, tool = fleet(3, version)

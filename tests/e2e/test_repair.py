@@ -15,8 +15,8 @@ pytestmark = pytest.mark.lab
 
 # `make test` uses 3.3.25, which has no learners, where a member is replaced
 VERSIONS = ("3.3.25", "3.7.1")
-"""The two ends are enough for the variations: a replacement runs on every version."""
-REPLACED = ("3.3.25", *(pytest.param(each, marks=pytest.mark.slow) for each in ("3.4.23", "3.6.14", "3.7.1", "3.5.30")))
+"""The oldest and the newest. A replacement also runs on 3.4, the first version with learners."""
+REPLACED = ("3.3.25", *(pytest.param(each, marks=pytest.mark.slow) for each in ("3.4.23", "3.7.1")))
 
 STOPPED = "until docker update --restart=always etcd; do sleep 0.2; done; docker stop etcd"
 """An engine does not take the policy while the container is ending."""

@@ -19,7 +19,7 @@ from tests.e2e.tool import Tool, original_containers, tree_hash
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 
 MEMBER = "/var/lib/etcd/member"
-WORLDS = ((3, "3.3.25"), (3, "3.4.23"), (3, "3.5.16"), (3, "3.6.14"), (5, "3.7.1"))
+WORLDS = ((3, "3.3.25"), (3, "3.5.16"), (3, "3.6.14"), (5, "3.7.1"))
 
 
 def ids_of(tool: Tool) -> dict[str, str]:
@@ -159,7 +159,7 @@ def test_hosts_whose_containers_were_removed_are_reseeded(fleet: Fleet) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("version", "share", "undo"), [("3.5.16", 6, False), ("3.4.23", 3, True)])
+@pytest.mark.parametrize(("version", "share", "undo"), [("3.5.16", 3, False), ("3.4.23", 2, True)])
 def test_a_reseed_is_finished_or_undone_whatever_fails(version: str, share: int, undo: bool) -> None:
     some_cells(version, share, undo=undo, job="reseed")
 

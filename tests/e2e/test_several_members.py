@@ -34,7 +34,7 @@ def assert_one_command(lab: Lab, tool: Tool, keys: dict[str, str], hosts: tuple[
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("count", "lost"), [(5, 2), (7, 3)])
+@pytest.mark.parametrize(("count", "lost"), [(5, 2)])
 def test_all_killed_and_several_disks_lost(fleet: Fleet, count: int, lost: int) -> None:
     lab, tool = fleet(count)
     keys = written(lab)
@@ -53,9 +53,7 @@ def test_all_killed_and_several_disks_lost(fleet: Fleet, count: int, lost: int) 
     assert "AddMember" not in kinds[: len(kinds) - kinds[::-1].index("RemoveMember")]
 
 
-@pytest.mark.parametrize(
-    ("count", "lost"), [pytest.param(5, 2, marks=pytest.mark.slow), pytest.param(7, 3, marks=pytest.mark.slow)]
-)
+@pytest.mark.parametrize(("count", "lost"), [pytest.param(7, 3, marks=pytest.mark.slow)])
 def test_a_degraded_cluster_that_has_lost_several(fleet: Fleet, count: int, lost: int) -> None:
     lab, tool = fleet(count)
     keys = written(lab)

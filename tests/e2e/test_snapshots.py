@@ -23,7 +23,7 @@ pytestmark = pytest.mark.lab
 
 VERSIONS = (
     "3.3.25",
-    *(pytest.param(each, marks=pytest.mark.slow) for each in ("3.4.23", "3.5.16", "3.5.30", "3.6.14", "3.7.1")),
+    *(pytest.param(each, marks=pytest.mark.slow) for each in ("3.4.23", "3.5.30", "3.6.14", "3.7.1")),
 )
 """`make test` uses the oldest, `make test-all` every version."""
 

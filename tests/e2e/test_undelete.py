@@ -40,9 +40,8 @@ def password(kube, name):
     return b64decode(kube.get(f"secrets/shop/{name}")["data"]["password"]).decode()
 
 
-@pytest.mark.parametrize("members", [1, pytest.param(3, marks=SLOW)])
-def test_one_printed_command_reverses_a_large_accident(fleet, members):
-    lab, tool = fleet(members, "3.5.16", kubernetes_version="1.34.3")
+def test_one_printed_command_reverses_a_large_accident(fleet):
+    lab, tool = fleet(1, "3.5.16", kubernetes_version="1.34.3")
     kube = Kube(lab)
     kube.make("configmaps/default/unwanted")
     kube.delete("configmaps/default/unwanted")

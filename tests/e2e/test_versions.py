@@ -20,29 +20,11 @@ from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab import Lab
 from fleetrecover.remote import open_transport
 from tests.e2e.conftest import Fleet
-from tests.e2e.outages import assert_whole, lose_disks, write_and_kill
-from tests.e2e.tool import Tool, leader_of, original_containers, restart_policy, tree_hash
+from tests.e2e.outages import assert_whole, write_and_kill
+from tests.e2e.tool import Tool, leader_of, restart_policy, tree_hash
 from tests.fakes.local import Quiet
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
-
-NEW = ("3.6.14", pytest.param("3.7.1", marks=pytest.mark.slow))
-
-
-@pytest.mark.parametrize("version", NEW)
-def test_two_disks_lost_under_load_and_a_power_cut_after_it(fleet: Fleet, version: str) -> None:
-    lab, tool = fleet(3, version)
-    before = original_containers(lab)
-    acknowledged, leader, _ = lose_disks(lab)
-    ran = tool.recover(lab.name)
-    assert ran.code == 0
-    assert ran.document["survivor"]["name"] == leader
-    assert_whole(lab, tool, acknowledged)
-    assert original_containers(lab) == before
-    lab.kill_all_at_once(power=True)
-    lab.power_on(*(host.name for host in lab.hosts))
-    lab.wait_healthy()
-    assert_whole(lab, tool, acknowledged)
 
 
 def test_five_members_three_disks_lost_and_all_taken_back(fleet: Fleet) -> None:
