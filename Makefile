@@ -37,8 +37,8 @@ test-tools: $(READY)
 	@if $(PROBE); then $(MAKE) --no-print-directory lab-tools browser shellcheck; else [ "$(REQUIRE_LAB)" != 1 ]; fi
 
 test: test-tools  ## check, the longer unit tests and the main scenarios on real hosts; REQUIRE_LAB=1 fails without a lab
-	@# collecting once, on the core that mypy leaves idle, saves every worker from compiling the tests; errors show below
-	@$(BIN)/pytest --collect-only >/dev/null 2>&1 & $(MAKE) --no-print-directory lint types types-macos; code=$$?; wait; exit $$code
+	@# collecting once saves every worker from compiling the tests; errors show below
+	@$(BIN)/pytest --collect-only >/dev/null 2>&1 & $(MAKE) --no-print-directory -j2 lint types types-macos; code=$$?; wait; exit $$code
 	@$(BIN)/pytest -m "not slow" -n $(JOBS) --dist worksteal --no-loadscope-reorder --durations=15
 
 check: $(READY)  ## lint, types and the fast tests

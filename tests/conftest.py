@@ -113,9 +113,21 @@ def pytest_collection() -> Iterator[None]:
         gc.enable()
 
 
+def pytest_sessionfinish() -> None:
+    """pytest collects garbage five times on its way out, which takes seconds with the syntax trees that tests have cached."""
+    gc.freeze()
+
+
 FLEET_WORKERS = 2
 """A cluster uses the processor for as long as it runs, so more of them at once make each test cost more."""
-LONGEST = ("test_kubernetes.py", "test_undelete.py", "test_drill.py", "test_large_data.py", "test_recover.py")
+LONGEST = (
+    "test_kubernetes.py",
+    "test_undelete.py",
+    "test_drill.py",
+    "test_large_data.py",
+    "test_recover.py",
+    "test_lint.py",
+)
 
 
 @pytest.hookimpl(trylast=True)
@@ -125,7 +137,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     The order within a file stays, and xdist keeps the whole order (--no-loadscope-reorder).
     """
     on_the_lab = {item.path for item in items if item.get_closest_marker("lab")}
-    items.sort(key=lambda item: (item.path not in on_the_lab, item.path.name not in LONGEST))
+    items.sort(key=lambda item: (item.path.name not in LONGEST, item.path not in on_the_lab))
     items[:] = dealt(items, int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1")))
 
 

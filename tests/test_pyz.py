@@ -25,6 +25,7 @@ def run(archive: Path, home: Path, *words: str) -> subprocess.CompletedProcess[s
     )
 
 
+@pytest.mark.slow
 def test_one_file_runs_in_a_clean_home(tmp_path: Path) -> None:
     archive, home = tmp_path / "fleetrecover.pyz", tmp_path / "home"
     home.mkdir()

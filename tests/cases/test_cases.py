@@ -15,6 +15,7 @@ from tests import forked
 
 HERE = Path(__file__).parent
 KINDS = sorted({path.parent.name.partition("-")[0] for path in HERE.glob("*/case.json")} - {"own"})  # test_own.py
+COSTLY = ("dk", "sn", "sv")
 
 
 @pytest.fixture(scope="module")
@@ -24,11 +25,12 @@ def command(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def tenths():
-    """`make test` runs the first tenth of each kind: each command is a process of its own, each node an sshd."""
+    """`make test` runs the first tenth of the cheap kinds: each command is a process of its own, each node an sshd."""
     for kind in KINDS:
         names = sorted(path.parent.name for path in HERE.glob(f"{kind}-*/case.json"))
         for part in range(min(10, len(names))):
-            yield pytest.param(names[part::10], id=f"{part}-{kind}", marks=[pytest.mark.slow] if part else [])
+            marks = [pytest.mark.slow] if part or kind in COSTLY else []
+            yield pytest.param(names[part::10], id=f"{part}-{kind}", marks=marks)
 
 
 @pytest.mark.lab

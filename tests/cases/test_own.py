@@ -56,7 +56,7 @@ def test_what_is_right(name: str, monkeypatch: pytest.MonkeyPatch, capsys: pytes
     assert made(name, capsys) == []
 
 
-@pytest.mark.sampled(first=0, every=3)
+@pytest.mark.slow
 @pytest.mark.skipif(ANSIBLE is None, reason="ansible-core is not installed")
 @pytest.mark.parametrize("name", [name for name in OWN if (HERE / name / "ansible-says.json").exists()])
 def test_as_ansible_reads_it(name: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:

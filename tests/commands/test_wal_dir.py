@@ -119,12 +119,13 @@ def place(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Place]:
             yield Place(root, Path(other) / "wal")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "place",
     [
         "beside",
-        pytest.param("inside", marks=pytest.mark.slow),
-        pytest.param("another filesystem", marks=pytest.mark.slow),
+        ("inside"),
+        ("another filesystem"),
     ],
     indirect=True,
 )

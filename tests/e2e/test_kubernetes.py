@@ -48,12 +48,13 @@ def statuses(document):
     return {check["name"]: check["status"] for check in document["checks"] if check["name"] in CHECKS}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kubernetes", "etcd", "runtime"),
     [
         ("1.34.3", "3.5.16", "docker"),
-        pytest.param("1.20.3", "3.4.3", "docker", marks=pytest.mark.slow),
-        pytest.param("1.34.3", "3.6.14", "static-pod", marks=pytest.mark.slow),
+        ("1.20.3", "3.4.3", "docker"),
+        ("1.34.3", "3.6.14", "static-pod"),
     ],
 )
 def test_kubernetes_works_after_a_recovery_from_a_lagging_survivor(fleet, kubernetes, etcd, runtime):

@@ -26,7 +26,8 @@ FOR_THE_BUMP = 16
 """Additional round trips of a revision bump: two more boots, and the patch with its read-back."""
 
 
-@pytest.mark.parametrize(("members", "keep"), [(3, False), pytest.param(5, True, marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize(("members", "keep"), [(3, False), (5, True)])
 def test_a_reseed(fleet: Fleet, members: int, keep: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     lab, tool = fleet(members, "3.4.23")
     acknowledged, _, _ = lose_most(lab)

@@ -86,6 +86,7 @@ def booted(version, history, revision, directory):
         )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", VERSIONS)
 def test_the_history_equals_what_a_client_saw_at_each_revision(version, tmp_path):
     with Cluster(version, tmp_path / "live", size=3) as cluster:

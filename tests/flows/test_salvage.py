@@ -367,6 +367,7 @@ def test_the_wal_of_a_restored_cluster_is_not_replayed_on_an_empty_database(past
     assert node.damage and node.pair is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", [*BOTH, *OTHERS])
 def test_the_wal_of_a_restored_cluster_is_replayed_on_the_restored_database(pasts, hosts, version):
     member = hosts.add(pasts(version, aged=False), restored_and_written_to)
@@ -449,6 +450,7 @@ def test_a_write_that_was_lost_before_etcd_ran_again_is_found_beside_a_damaged_d
 RESTORED = [USUAL, *(pytest.param(version, marks=pytest.mark.slow) for version in ("3.4.23", "3.7.1"))]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", RESTORED)
 def test_the_snapshot_that_a_cluster_was_restored_from_is_a_base(pasts, hosts, version):
     past = pasts(version, aged=False, history="restored")
@@ -531,6 +533,7 @@ def test_a_packed_file_on_the_bastion_can_be_the_base(pasts, hosts):
         hosts.examine(base=f"{packed}.gone")
 
 
+@pytest.mark.slow
 def test_the_base_can_be_an_object_in_a_bucket(pasts, hosts, tmp_path, monkeypatch):
     hosts.add(pasts(), damage.database_deleted)
     with serving(tmp_path, monkeypatch) as server:
@@ -539,6 +542,7 @@ def test_the_base_can_be_an_object_in_a_bucket(pasts, hosts, tmp_path, monkeypat
         assert "no such object" in hosts.examine(base="s3://backups/prod/gone").check.rejected[0]
 
 
+@pytest.mark.slow
 def test_a_snapshot_of_another_history_is_never_paired(pasts, hosts):
     """It is at an index and a term that the WAL has."""
     hosts.add(pasts(), damage.database_deleted)

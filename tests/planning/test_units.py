@@ -112,9 +112,9 @@ def test_where_its_unit_has_given_up_it_is_the_unit_that_is_to_be_started() -> N
     assert said == 'the unit etcd.service creates it: `ssh 10.0.0.1 "systemctl start etcd.service"`'
 
 
-@pytest.mark.sampled(first=0, every=5)
+@pytest.mark.slow
 @pytest.mark.parametrize("unit", [*KINDS.values(), QUADLET])
-@pytest.mark.parametrize(("nodes", "wiped"), [(3, 2), pytest.param(4, 2, marks=pytest.mark.slow)])
+@pytest.mark.parametrize(("nodes", "wiped"), [(3, 2), (4, 2)])
 def test_undo_after_every_effect_gives_the_units_back(unit: Unit, nodes: int, wiped: int) -> None:
     """As they were, with the data that was; who had none, or has forgotten some, stays held: it would begin another cluster."""
     fleet = lost(unit, nodes, wiped)

@@ -82,6 +82,7 @@ def test_more_than_one_page_is_listed_and_only_the_latest_are_downloaded(server)
     assert states == [SnapshotState.WHOLE] * 3 + [SnapshotState.NOT_READ] * 1002
 
 
+@pytest.mark.slow
 def test_a_large_file_moves_in_parts_with_progress_and_bounded_memory(server, tmp_path):
     path, seen = random_file(tmp_path, 5 * PART + 1), []
     store = BucketStore(server.settings, lambda _, done, whole: seen.append((done, whole)))
