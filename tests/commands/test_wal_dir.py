@@ -120,15 +120,7 @@ def place(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Place]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "place",
-    [
-        "beside",
-        ("inside"),
-        ("another filesystem"),
-    ],
-    indirect=True,
-)
+@pytest.mark.parametrize("place", ["beside", "inside", "another filesystem"], indirect=True)
 def test_a_move_that_is_killed_anywhere(place: Place) -> None:
     """Whole or not at all to whoever looks; given again it ends; what starts an etcd, or undo, puts all back before."""
     move = actions.move_aside(Containers("true").quiet, place.paths, str(place.data))
