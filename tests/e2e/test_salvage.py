@@ -52,7 +52,9 @@ def test_the_only_member_has_a_torn_database(fleet, runtime):
 @pytest.mark.slow
 def test_one_member_has_the_wal_and_another_the_database(fleet, tmp_path):
     lab, tool = fleet(3, "3.4.23")
-    acknowledged = lab.client().fill("/early/", 300)
+    acknowledged = lab.client().fill("/early/", 300, host="etcd2")
+    assert lab.etcdctl("etcd2", "defrag").returncode == 0  # commits the batch that still holds those writes
+    lab.flush()
     lab.power_off("etcd2")
     lab.wait_healthy(["etcd1", "etcd3"])
     acknowledged |= lab.client().fill("/late/", 300, host="etcd1")
