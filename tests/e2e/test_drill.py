@@ -104,9 +104,10 @@ def fab(tool: Tool, *words: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-def test_step_by_step_with_fabric(fleet: Fleet) -> None:
+@pytest.mark.parametrize("nodes", [2, pytest.param(3, marks=pytest.mark.slow)])
+def test_step_by_step_with_fabric(fleet: Fleet, nodes: int) -> None:
     """Every step by hand, in order; a step that is not its turn is refused and changes nothing. `recover` does the rest."""
-    lab, tool = fleet(2)
+    lab, tool = fleet(nodes)
     acknowledged, _, others = lose_disks(lab)
     yes = ("--yes", lab.name)
     before = [state_of(lab, host.name) for host in lab.hosts]

@@ -53,7 +53,7 @@ def lose_two(lab: Lab) -> tuple[dict[str, str], str, list[str]]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("method", "version"), [("reset", "3.5.30")])
+@pytest.mark.parametrize(("method", "version"), [("reset", "3.5.30"), ("reseed", "3.4.23")])
 def test_two_disks_of_three_are_lost(fleet: Fleet, method: str, version: str) -> None:
     """Whole, nothing lost, every definition as it was, whole again after a power cut, and taken back byte for byte."""
     lab, tool = fleet(3, version, runtime="systemd")
