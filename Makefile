@@ -68,11 +68,14 @@ test-all: test  ## every test, on fixed seeds
 	@$(BIN)/pytest -m slow -n $(JOBS) --dist worksteal --no-loadscope-reorder --durations=15
 
 generated: FLEETRECOVER_SEED ?= 1
-generated: $(READY)  ## 100,000 outages, 100,000 Raft histories and a million damaged files: hours
+generated: $(READY)  ## 100,000 outages, 100,000 Raft histories, and larger samples of the other generators: hours
 	@$(BIN)/python -m tests.worlds --worlds 100000 --seed $(FLEETRECOVER_SEED)
 	@$(BIN)/python -m tests.simulation --histories 100000 --seed $(FLEETRECOVER_SEED)
 	@$(BIN)/python -m tests.etcd.fuzz 1000000 $(FLEETRECOVER_SEED)
 	@FLEETRECOVER_RESEEDS=100000 FLEETRECOVER_LAB_WORLDS=200 $(BIN)/pytest -m slow tests/simulation/test_reseed.py tests/e2e/test_worlds.py
+	@FLEETRECOVER_SEED=$(FLEETRECOVER_SEED) FLEETRECOVER_HISTORIES=12 FLEETRECOVER_FILES=1000 FLEETRECOVER_SSH_CONFIGS=2000 \
+	  FLEETRECOVER_INVENTORIES=1000 $(BIN)/pytest -m "long or slow" tests/etcd/test_real_seed.py tests/cli/test_malformed_files.py \
+	  tests/remote/test_ssh_worlds.py tests/inventory/test_ansible_conformance.py
 
 nightly: test-all  ## another name for test-all
 

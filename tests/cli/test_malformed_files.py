@@ -19,7 +19,7 @@ from fleetrecover.inventory.ansible import program
 from fleetrecover.util import parsing
 from tests.etcd import fuzz
 
-IN_CI, NIGHTLY = 50, 1000
+FILES = int(os.environ.get("FLEETRECOVER_FILES", "50"))
 FIRST = int(os.environ.get("FLEETRECOVER_FILES_SEED", "11"))
 CASES = Path(__file__).parents[1] / "cases"
 
@@ -175,12 +175,4 @@ MAKERS = (of_init, of_hosts, of_inspect)
 def test_a_changed_file(
     make: Maker, tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    run(make, IN_CI, tmp_path, capsys, monkeypatch)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("make", MAKERS)
-def test_a_thousand_changed_files(
-    make: Maker, tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    run(make, NIGHTLY, tmp_path, capsys, monkeypatch)
+    run(make, FILES, tmp_path, capsys, monkeypatch)

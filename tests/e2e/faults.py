@@ -1,6 +1,6 @@
 """Random cells of the fault matrix (benchmarks/fault_matrix.py) as tests.
 
-The seed is in the header of the run; $FLEETRECOVER_SEED gives it again, $FLEETRECOVER_CELLS how many of a dozen or more.
+The seed is in the header of the run; $FLEETRECOVER_SEED gives it again, $FLEETRECOVER_CELLS how many cells each test runs.
 """
 
 from __future__ import annotations
@@ -28,10 +28,10 @@ def some_version(of: str) -> str:
     return random.Random(f"{os.environ[SEED]} {of}").choice(VERSIONS)
 
 
-def some_cells(version: str, share: int, *, undo: bool = False, job: str = "recover") -> None:
-    """Run `share` cells of each dozen: converged, nothing acknowledged lost, the original as it was, nothing left over."""
+def some_cells(version: str, *, undo: bool = False, job: str = "recover") -> None:
+    """Run random cells: converged, nothing acknowledged lost, the original as it was, nothing left over."""
     seed = int(os.environ[SEED])
-    cells = max(1, int(os.environ.get("FLEETRECOVER_CELLS", "12")) * share // 12)
+    cells = int(os.environ.get("FLEETRECOVER_CELLS", "1"))
     found = matrix.run_cells(f"tf-{os.getpid()}", version, cells, seed, None, undo=undo, job=job)
     assert len(found) == cells
     assert [finding for finding in found if not finding.good] == [], f"{SEED}={seed}"

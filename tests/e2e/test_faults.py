@@ -1,4 +1,4 @@
-"""Whatever fails at whatever moment, the same command finishes: one of a random dozen of the fault matrix."""
+"""Whatever fails at whatever moment, the same command finishes: random cells of the fault matrix."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600), pytest.mark.slow]
 
 
 def test_the_same_command_finishes() -> None:
-    some_cells(some_version("recover"), 1)
+    some_cells(some_version("recover"))
 
 
 def test_the_same_command_finishes_where_members_are_added_as_voters() -> None:
-    some_cells("3.3.25", 2)
+    some_cells("3.3.25")

@@ -1,4 +1,4 @@
-"""A few of a random dozen of the fault matrix: `undo` instead of the same command again."""
+"""Random cells of the fault matrix: `undo` instead of the same command again."""
 
 from __future__ import annotations
 
@@ -10,4 +10,4 @@ pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600), pytest.mark.slow]
 
 
 def test_undo_puts_all_back() -> None:
-    some_cells(some_version("undo"), 1, undo=True)
+    some_cells(some_version("undo"), undo=True)

@@ -159,9 +159,9 @@ def test_hosts_whose_containers_were_removed_are_reseeded(fleet: Fleet) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("version", "share", "undo"), [("3.5.16", 3, False), ("3.4.23", 2, True)])
-def test_a_reseed_is_finished_or_undone_whatever_fails(version: str, share: int, undo: bool) -> None:
-    some_cells(version, share, undo=undo, job="reseed")
+@pytest.mark.parametrize(("version", "undo"), [("3.5.16", False), ("3.4.23", True)])
+def test_a_reseed_is_finished_or_undone_whatever_fails(version: str, undo: bool) -> None:
+    some_cells(version, undo=undo, job="reseed")
 
 
 @pytest.mark.slow

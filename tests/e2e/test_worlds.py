@@ -1,6 +1,6 @@
 """Random worlds on real hosts, brought back by the program's own words alone, none by more than five commands.
 
-`make test-all` plays eight, or $FLEETRECOVER_LAB_WORLDS; $FLEETRECOVER_WORLDS says which.
+`make test-all` plays three, or $FLEETRECOVER_LAB_WORLDS; $FLEETRECOVER_WORLDS says which.
 The lines of `pytest -s` that begin with | are a table of them.
 """
 
@@ -15,11 +15,11 @@ from tests.conftest import WORLDS
 from tests.e2e.conftest import Fleet
 from tests.worlds.lab import LabWorld, draw, work
 
-FEW, MANY = 5, int(os.environ.get("FLEETRECOVER_LAB_WORLDS", "8"))
+COUNT = int(os.environ.get("FLEETRECOVER_LAB_WORLDS", "3"))
+PLAIN = 5
+"""The first worlds have three hosts with Docker, so that they share a lab. The others draw a size and a runtime."""
 SIZES = (2, 3, 3, 3, 4, 5, 5)
-"""How many hosts a fleet has at night; by day it has three."""
 RUNTIMES = ("docker", "docker", "docker", "systemd")
-"""What runs its etcds at night, by day it is docker."""
 
 
 def seed_of(number: int) -> str:
@@ -47,15 +47,12 @@ def one_world(fleet: Fleet, seed: str, hosts: int = 3, runtime: str = "docker") 
 
 
 @pytest.mark.lab
-@pytest.mark.parametrize("number", range(FEW))
 @pytest.mark.slow
+@pytest.mark.parametrize("number", range(COUNT))
 def test_a_world(fleet: Fleet, number: int) -> None:
-    one_world(fleet, seed_of(number))
-
-
-@pytest.mark.lab
-@pytest.mark.slow
-@pytest.mark.parametrize("number", range(FEW, MANY))
-def test_a_world_at_night(fleet: Fleet, number: int) -> None:
-    dice = random.Random(f"hosts {seed_of(number)}")
-    one_world(fleet, seed_of(number), dice.choice(SIZES), dice.choice(RUNTIMES))
+    seed = seed_of(number)
+    if number < PLAIN:
+        one_world(fleet, seed)
+    else:
+        dice = random.Random(f"hosts {seed}")
+        one_world(fleet, seed, dice.choice(SIZES), dice.choice(RUNTIMES))

@@ -74,7 +74,7 @@ def test_every_member_at_hand_has_all_and_the_dead_are_gone(version: str, snap: 
         assert "permanently removed" in cluster.log(back)
 
 
-HISTORIES = int(os.environ.get("FLEETRECOVER_HISTORIES", "4"))
+HISTORIES = int(os.environ.get("FLEETRECOVER_HISTORIES", "2"))
 
 
 @pytest.mark.slow

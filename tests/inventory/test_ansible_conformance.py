@@ -23,11 +23,12 @@ from tests.inventory.generated_inventories import write_inventory
 needs_ansible = pytest.mark.skipif(importlib.util.find_spec("ansible") is None, reason="ansible-core is not installed")
 
 
+INVENTORIES = int(os.environ.get("FLEETRECOVER_INVENTORIES", "100"))
+
+
 @pytest.mark.sampled(first=0)
 @needs_ansible
-@pytest.mark.parametrize(
-    "count", [10, pytest.param(100, marks=pytest.mark.long), pytest.param(1000, marks=pytest.mark.slow)]
-)
+@pytest.mark.parametrize("count", [10, pytest.param(INVENTORIES, marks=pytest.mark.long)])
 def test_the_same_hosts_with_the_same_variables(tmp_path: Path, count: int) -> None:
     seeds = [f"{os.environ[SEED]}/{number}" for number in range(count)]
     paths = [write_inventory(tmp_path / str(number), seed) for number, seed in enumerate(seeds)]

@@ -19,8 +19,7 @@ from tests.remote.ssh_worlds import World, make
 
 pytestmark = [pytest.mark.skipif(not find_client(), reason="needs the ssh client: it is the judge"), pytest.mark.long]
 
-IN_CI = 100
-NIGHTLY = 2000
+CONFIGS = int(os.environ.get("FLEETRECOVER_SSH_CONFIGS", "100"))
 FIRST = int(os.environ.get("FLEETRECOVER_SSH_SEED", "20261127"))
 
 
@@ -164,9 +163,4 @@ def run(count: int, directory: Path) -> None:
 
 
 def test_what_hosts_says_is_what_ssh_says(tmp_path: Path) -> None:
-    run(IN_CI, tmp_path)
-
-
-@pytest.mark.slow
-def test_what_hosts_says_is_what_ssh_says_on_two_thousand(tmp_path: Path) -> None:
-    run(NIGHTLY, tmp_path)
+    run(CONFIGS, tmp_path)
