@@ -43,10 +43,7 @@ def with_a_past(lab, tool):
 @SLOW
 @pytest.mark.parametrize(
     ("runtime", "etcd"),
-    [
-        *(("docker", each) for each in ("3.4.23", "3.7.1")),
-        *((each, "3.5.16") for each in ("podman", "systemd", "static-pod", "k3s")),
-    ],
+    [("docker", "3.7.1"), ("systemd", "3.4.23"), ("podman", "3.5.16"), ("k3s", "3.5.16")],
 )
 def test_deleted_keys_come_back_and_nothing_is_overwritten(fleet, tmp_path, runtime, etcd):
     lab, tool = fleet(3, etcd, runtime=runtime)

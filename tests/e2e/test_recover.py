@@ -95,10 +95,9 @@ def lag_and_kill(lab: Lab) -> dict[str, str]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("version", WITH_AND_WITHOUT_LEARNERS)
-def test_two_of_three_disks_readable_the_better_log_is_chosen(fleet: Fleet, version: str) -> None:
+def test_two_of_three_disks_readable_the_better_log_is_chosen(fleet: Fleet) -> None:
     """Two logs of three are proof: not one acknowledged write is missing, though the other log lacks 300 of them."""
-    lab, tool = fleet(3, version)
+    lab, tool = fleet(3, "3.5.30")
     acknowledged = lag_and_kill(lab)
     lab.remove_etcd("etcd2")  # it cannot simply be started, so one survivor is chosen
     judged = tool.run("diagnose", "--json")

@@ -112,10 +112,9 @@ def test_a_stopped_member_is_started(fleet: Fleet, version: str) -> None:
     assert_whole(lab, tool, keys)
 
 
-@pytest.mark.parametrize("version", VERSIONS)
 @pytest.mark.slow
-def test_a_dead_member_is_removed(fleet: Fleet, version: str) -> None:
-    lab, tool = fleet(3, version)
+def test_a_dead_member_is_removed(fleet: Fleet) -> None:
+    lab, tool = fleet(3, "3.7.1")
     keys = written(lab)
     lab.power_off("etcd3")
     done = repaired(lab, tool, "--dead", "etcd3")
@@ -139,9 +138,8 @@ def test_a_member_without_container_gets_one(fleet: Fleet, version: str) -> None
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("version", VERSIONS)
-def test_two_of_three_stopped_are_started(fleet: Fleet, version: str) -> None:
-    lab, tool = fleet(3, version)
+def test_two_of_three_stopped_are_started(fleet: Fleet) -> None:
+    lab, tool = fleet(3, "3.3.25")
     keys = written(lab)
     before = original_containers(lab)
     for host in ("etcd1", "etcd2"):

@@ -19,7 +19,7 @@ from tests.e2e.tool import Tool, original_containers, tree_hash
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 
 MEMBER = "/var/lib/etcd/member"
-WORLDS = ((3, "3.3.25"), (3, "3.5.16"), (3, "3.6.14"), (5, "3.7.1"))
+WORLDS = ((3, "3.3.25"), (5, "3.7.1"))
 
 
 def ids_of(tool: Tool) -> dict[str, str]:

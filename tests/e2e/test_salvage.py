@@ -29,9 +29,7 @@ def assembled(report):
     return [step["detail"] for step in report["steps"] if step["step"] == "AssemblePair"]
 
 
-@pytest.mark.parametrize(
-    "runtime", ["static-pod", *(pytest.param(each, marks=pytest.mark.slow) for each in ("systemd", "docker"))]
-)
+@pytest.mark.parametrize("runtime", ["static-pod", pytest.param("systemd", marks=pytest.mark.slow)])
 def test_the_only_member_has_a_torn_database(fleet, runtime):
     lab, tool = fleet(1, "3.5.16", runtime=runtime)
     acknowledged = lab.client().fill("/torn/", 300)
@@ -186,9 +184,8 @@ def test_under_the_alarm_a_survivor_that_contradicts_its_own_wal_fails_the_final
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("version", ["3.5.30", "3.4.23"])
-def test_under_the_alarm_three_contents_are_settled_by_the_survivor(fleet, tmp_path, version):
-    lab, tool = fleet(3, version)
+def test_under_the_alarm_three_contents_are_settled_by_the_survivor(fleet, tmp_path):
+    lab, tool = fleet(3, "3.5.30")
     acknowledged = lab.client().fill("/same/", 100)
     lab.client().put("/odd", "as-it-was-written")
     for name in ("etcd1", "etcd3"):

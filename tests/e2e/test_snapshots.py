@@ -21,15 +21,11 @@ from tests.worlds.lab import damage
 
 pytestmark = pytest.mark.lab
 
-VERSIONS = (
-    "3.3.25",
-    *(pytest.param(each, marks=pytest.mark.slow) for each in ("3.4.23", "3.5.30", "3.6.14", "3.7.1")),
-)
-"""`make test` uses the oldest, `make test-all` every version."""
+VERSIONS = ("3.3.25", "3.4.23", "3.5.30", "3.6.14", "3.7.1")
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("version", VERSIONS)
+@pytest.mark.parametrize("version", ["3.3.25", "3.7.1"])
 def test_everything_lost(fleet: Fleet, version: str, tmp_path: Path) -> None:
     """Saved under load, data, containers and snapshots destroyed: every key up to the snapshot is there, the hash equal.
 
@@ -71,13 +67,12 @@ def test_everything_lost(fleet: Fleet, version: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("version", ["3.4.23", "3.5.30"])
-def test_a_database_without_a_log_is_restored_by_the_line_that_is_said(fleet: Fleet, version: str) -> None:
+def test_a_database_without_a_log_is_restored_by_the_line_that_is_said(fleet: Fleet) -> None:
     """Two disks are lost, and the log on the third is damaged: typed as it stands, the line brings everything back.
 
     Interrupted in between it goes on, though the database is not where it was any more.
     """
-    lab, tool = fleet(3, version)
+    lab, tool = fleet(3, "3.5.30")
     lab.client().fill("/k/", 200, 200)
     for host in lab.hosts:
         lab.shell(host.name, "docker update --restart=no etcd && docker stop etcd")

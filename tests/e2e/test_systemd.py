@@ -113,10 +113,10 @@ def test_one_disk_is_lost_while_the_others_serve(fleet: Fleet) -> None:
     ("step", "command", "kind"),
     [
         ("Fence", "fence", "kill"),
-        pytest.param("Quarantine", "run etcd-quarantine", "power", marks=pytest.mark.slow),
-        pytest.param("Adopt", "adopt", "power", marks=pytest.mark.slow),
-        pytest.param("Join", "run etcd", "kill", marks=pytest.mark.slow),
-        pytest.param("StartOriginal", "start", "power", marks=pytest.mark.slow),
+        ("Quarantine", "run etcd-quarantine", "power"),
+        ("Adopt", "adopt", "power"),
+        ("Join", "run etcd", "kill"),
+        ("StartOriginal", "start", "power"),
     ],
 )
 def test_the_same_command_finishes(fleet: Fleet, step: str, command: str, kind: str) -> None:

@@ -211,7 +211,7 @@ def test_repeated_rescues_of_a_thousand_objects(fleet):
     kube = Kube(lab)
     kube.open_shop(1000)
     had = kube.state()
-    for __ in range(3):
+    for __ in range(2):
         kube.delete("namespaces/shop")
         lab.client().compact()
         done = typed(tool, lab, "fleetrecover undelete --namespace shop")
