@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from fleetrecover.cluster.members import members_of_list
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.facts import NodeFacts, Survey
 
@@ -42,7 +43,14 @@ def leader_just_stopped(survey: Survey) -> bool:
     stopped = {
         node.log.node_id for node in survey.nodes if node.log is not None and node.accessible and not node.living
     }
-    return any(status.leader_id in stopped for status in survey.serving)
+    return bool(leading(survey) & (stopped | _silent_without_wal(survey)))
+
+
+def _silent_without_wal(survey: Survey) -> set[int]:
+    """Return the ids of the members whose host has neither a readable WAL nor an etcd that responds."""
+    hosts = {node.name for node in survey.nodes if node.accessible and node.log is None and node.status is None}
+    listed = next((node.members for node in survey.nodes if node.healthy and node.members), ())
+    return {member.id for member in members_of_list(survey, listed) if member.host in hosts}
 
 
 def election_timeout(survey: Survey) -> float:

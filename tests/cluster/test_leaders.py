@@ -10,13 +10,21 @@ from fleetrecover.cluster.leaders import leader_just_stopped
 from fleetrecover.cluster.members import members_of
 from fleetrecover.diagnosis.rules.members import leader_finding, other_quorum
 from tests.fakes.logs import configuration, log
-from tests.fakes.surveys import node, status, survey
+from tests.fakes.surveys import container, members, node, status, survey
 
 
 @pytest.mark.parametrize(("engine", "gone"), [("20.10", True), (None, False)])
 def test_a_leader_has_not_gone_where_nobody_sees_what_runs(engine: str | None, gone: bool) -> None:
     leader = node(2, log(2, [(2, 20)]), containers=(), cli_version=engine)
     assert leader_just_stopped(survey(node(1, status=status(1, healthy=True, leader=2)), leader)) is gone
+
+
+@pytest.mark.parametrize("state", ["exited", "restarting", "running"])
+@pytest.mark.parametrize(("leader", "stopped"), [(2, True), (1, False)])
+def test_a_leader_that_lost_its_disk_has_stopped_whatever_its_container_does(state, leader, stopped) -> None:
+    follower = node(1, status=status(1, healthy=True, leader=leader), members=members(1, 2, 3))
+    wiped = node(2, containers=(container(state),))
+    assert leader_just_stopped(survey(follower, wiped)) is stopped
 
 
 @pytest.mark.parametrize(("voters", "beside"), [((1,), True), ((1, 2, 3), False), ((), False)])
