@@ -120,7 +120,8 @@ def _take(
             if all(survey.node(name).healthy for name in young) and survey.healthy:
                 break
         else:
-            return survey
+            if not any(_may_have_exited(survey.node(name)) for name in given):
+                return survey
     return _complete(fleet, transport, logs, memory)
 
 
@@ -133,6 +134,12 @@ def _complete(fleet: Fleet, transport: Transport, logs: bool, memory: ReadCache)
 def _read_timed_out(node: NodeFacts) -> bool:
     """Return whether a member named a leader, and then did not answer a linearizable read in time."""
     return node.status is not None and "deadline exceeded" in (node.status.problem or "")
+
+
+def _may_have_exited(node: NodeFacts) -> bool:
+    """Return whether an etcd that was seen running gives no sign of life. In a crash loop, it ran only for a moment."""
+    awaits_quorum = node.status_problem is not None and node.status_problem.kind == AWAITS_QUORUM
+    return node.status is None and not awaits_quorum
 
 
 def _told(transport: Transport, names: Sequence[str], most: float) -> AbstractContextManager[None]:

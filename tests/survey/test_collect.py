@@ -4,14 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
+from itertools import count
 
 import pytest
 
 from fleetrecover.cluster.run_data import backup_is_evidence
 from fleetrecover.commands.probes import WalFile
 from fleetrecover.errors import FormatError, RemoteError
-from fleetrecover.facts import RESET, RESTORE, NodeFacts, RunDir, RunManifest
+from fleetrecover.facts import AWAITS_QUORUM, RESET, RESTORE, NodeFacts, Problem, RunDir, RunManifest
 from fleetrecover.model import Fleet, Host
+from fleetrecover.survey import collect
 from fleetrecover.survey.collect import REREADS, just_started, read_again, read_early, take_survey
 from fleetrecover.survey.reader import NodeReader, read_remote_db
 from tests.etcd.writers import etcd_db
@@ -78,6 +80,26 @@ def test_who_has_just_started_beside_others_that_serve() -> None:
     assert young("2026-01-02T12:00:06Z", clock_offset=3600.0) == frozenset()
     assert young("2026-01-02T12:00:06Z", status=status(2, healthy=True, leader=1)) == frozenset()
     assert young("2026-01-02T12:00:06Z", node(1, log(1, [(1, 3)]))) == frozenset(), "nobody serves: that is an election"
+
+
+@pytest.mark.parametrize(
+    ("answer", "state"),
+    [
+        ({"status_problem": Problem("failed", "no such container")}, "exited"),
+        ({"status_problem": Problem(AWAITS_QUORUM, "")}, "running"),
+        ({"status": status(1)}, "running"),
+    ],
+)
+def test_only_an_etcd_that_stayed_silent_during_the_election_wait_is_inspected_again(monkeypatch, answer, state):
+    """An etcd in a crash loop runs for a moment, and the first look may fall into that moment."""
+    running = [node(n, log(n, [(1, 3)]), **answer) for n in (1, 2, 3)]
+    looks = [survey(*running), survey(*(replace(each, **STOPPED) for each in running))]
+    monkeypatch.setattr(collect, "_complete", lambda *_: looks.pop(0))
+    monkeypatch.setattr(collect, "_ask_again", lambda seen, *_: seen)
+    pauses = []
+    seen = take_survey(looks[0].fleet, LocalTransport(), sleep=pauses.append, clock=count().__next__)
+    assert pauses
+    assert seen.node("etcd1").containers[0].state == state
 
 
 def test_what_is_read_again_may_show_that_its_peer_was_read_early() -> None:
