@@ -8,15 +8,17 @@ and the drill knows which member led, so all of them must survive. The recovery 
 from __future__ import annotations
 
 import json
-import socket
 from collections.abc import Callable
+from contextlib import closing
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from shlex import quote
+from typing import Any
 
 from fleetrecover.errors import CheckFailed, FleetRecoverError, InputError, UsageError
 from fleetrecover.lab import Lab, control_plane, workload
 from fleetrecover.lab.api_client import Watcher
+from fleetrecover.lab.client import Connection, EtcdFailed
 from fleetrecover.lab.layout import PODS
 from fleetrecover.lab.system import require_machine, wait_until
 from fleetrecover.language import _, formatted, joined
@@ -213,8 +215,8 @@ def _rehearse(lab: Lab, recover: Recover, say: Say, lose: int, keys: int) -> Dri
         )
     )
     lab.power_on(*(host.name for host in lab.hosts))
-    # Wiped members that reach no peer bootstrap again with their old IDs, and then the cluster has quorum.
-    wait_until(lambda: _accepts_peers(lab.host(leader).address), _("etcd on {name} to start", name=leader), timeout=120)
+    # Wiped members that no peer remembers bootstrap again with their old IDs, and then the cluster has quorum.
+    wait_until(lambda: _knows_its_members(lab, leader), _("etcd on {name} to start", name=leader), timeout=120)
     for name in lost:
         lab.wipe(name)
     say(f"\n$ fleetrecover recover --inventory {quote(str(lab.inventory))}\n")
@@ -236,12 +238,15 @@ def _rehearse(lab: Lab, recover: Recover, say: Say, lose: int, keys: int) -> Dri
     )
 
 
-def _accepts_peers(address: str) -> bool:
+def _knows_its_members(lab: Lab, name: str) -> bool:
+    """Return whether a member tells its peers that all have started before. Its port opens before it has read its WAL."""
     try:
-        socket.create_connection((address, 2380), timeout=2).close()
-    except OSError:
+        with closing(Connection(lab.host(name).address, lab.tls.context(), timeout=2, port=2380)) as peer:
+            members: Any = peer.request("GET", "/members")
+    except EtcdFailed:
         return False
-    return True
+    started = [member for member in members or () if member.get("clientURLs")]
+    return len(started) == len(lab.hosts)
 
 
 def leader_of(lab: Lab) -> str:

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.lab import Lab
+from fleetrecover.lab import Lab, drill
 from tests.e2e.conftest import Fleet
 from tests.e2e.outages import lose_disks
 from tests.e2e.tool import ROOT, Tool, state_of
@@ -34,6 +34,18 @@ def test_the_drill_goes_either_way(tmp_path: Path, words: tuple[str, ...], metho
     assert ran.document["keys_found"] == ran.document["keys_acknowledged"] >= 2000
     [journal] = (tmp_path / "state").rglob("*.jsonl")
     assert json.loads(journal.read_text().splitlines()[-1])["report"]["method"] == method
+
+
+@pytest.mark.slow
+def test_the_drill_does_not_take_an_open_peer_port_for_a_started_member(fleet: Fleet) -> None:
+    lab, _ = fleet()
+    lab.power_off("etcd2", "etcd3")
+    assert drill._knows_its_members(lab, "etcd1"), "it needs no quorum for that"
+    lab.shell("etcd1", "pkill -STOP -x etcd")
+    try:
+        assert not drill._knows_its_members(lab, "etcd1")
+    finally:
+        lab.shell("etcd1", "pkill -CONT -x etcd")
 
 
 @pytest.mark.slow
