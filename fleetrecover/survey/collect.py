@@ -137,7 +137,7 @@ def _read_timed_out(node: NodeFacts) -> bool:
 
 
 def _may_have_exited(node: NodeFacts) -> bool:
-    """Return whether an etcd that was seen running gives no sign of life. In a crash loop, it ran only for a moment."""
+    """Return whether an etcd that was seen running does not respond. In a crash loop, it ran only for a moment."""
     awaits_quorum = node.status_problem is not None and node.status_problem.kind == AWAITS_QUORUM
     return node.status is None and not awaits_quorum
 
