@@ -40,7 +40,7 @@ class Session:
 
 
 def on_terminal(argv, answers, *, env, cwd, meanwhile=lambda: None):
-    """Run a program at 80 x 24. `answers` maps the pattern of a question to the keys that are typed for it."""
+    """Run a program at 80 x 24. `answers` maps the pattern of a question to the keys to type, or to a function that returns them."""
     pid, terminal = pty.fork()
     if not pid:
         try:
@@ -57,7 +57,8 @@ def on_terminal(argv, answers, *, env, cwd, meanwhile=lambda: None):
             meanwhile()
             line = ESCAPES.sub("", seen[answered:].decode(errors="replace")).rpartition("\n")[2]
             if question := next((each for each in answers if re.search(f"{each}$", line)), None):
-                os.write(terminal, answers[question].encode())
+                keys = answers[question]
+                os.write(terminal, (keys() if callable(keys) else keys).encode())
                 answered = len(seen)
                 asked.append(question)
     echoes = bool(termios.tcgetattr(terminal)[3] & termios.ECHO)
