@@ -1,16 +1,56 @@
-"""Type what the program prints, as the operator would."""
+"""Type what the program prints, as the operator would: on a terminal, with an account whose sudo asks for a password."""
 
 from __future__ import annotations
 
+import os
 import re
+import secrets
 import shlex
-import subprocess
 from collections.abc import Callable
 from typing import Any, TypeVar
 
+from fleetrecover.lab import Lab
 from tests.e2e.tool import Ran, Tool
+from tests.terminal import Session, commands_in, on_terminal
 
 T = TypeVar("T")
+
+ACCOUNT = "oncall"
+PASSWORD = secrets.token_hex(12)
+SUDO_PROMPT = r"\[sudo\] password for \S+: "
+
+_ADD_ACCOUNT = f"""set -e
+id {ACCOUNT} || useradd --create-home --shell /bin/bash {ACCOUNT}
+chpasswd -c SHA512
+install -d -m 700 -o {ACCOUNT} ~{ACCOUNT}/.ssh
+install -m 600 -o {ACCOUNT} /root/.ssh/authorized_keys ~{ACCOUNT}/.ssh/
+echo '{ACCOUNT} ALL=(ALL:ALL) ALL' >/etc/sudoers.d/{ACCOUNT}
+sync -f /etc/sudoers.d
+"""
+
+
+def add_account(lab: Lab) -> None:
+    """Give each running host the account. It has the lab's key, and belongs to no group that could spare it sudo."""
+    for host in lab.hosts:
+        if host.running:
+            added = lab.exec(host.name, ["sh", "-c", _ADD_ACCOUNT], input=f"{ACCOUNT}:{PASSWORD}\n".encode())
+            assert added.returncode == 0, added.stderr
+
+
+class _ToolWithPassword(Tool):
+    @property
+    def environment(self) -> dict[str, str]:
+        return super().environment | {"FLEETRECOVER_SUDO_PASSWORD": PASSWORD}
+
+
+def with_sudo_password(lab: Lab, tool: Tool) -> tuple[Lab, Tool]:
+    """Make the program log in with the account, so that its advice does too: `with_sudo_password(*fleet(3))`."""
+    add_account(lab)
+    as_root = tool.inventory.read_text()
+    assert as_root.count('user = "root"') == 1
+    inventory = tool.state.with_name(f"{ACCOUNT}.toml")
+    inventory.write_text(as_root.replace('user = "root"', f'user = "{ACCOUNT}"\nsudo = true'))
+    return lab, _ToolWithPassword(inventory, tool.state)
 
 
 def types(*_kinds: Callable[..., object]) -> Callable[[T], T]:
@@ -28,16 +68,24 @@ def quoted(text: str) -> list[str]:
     return re.findall(r"`([^`]+)`", " ".join(text.split()))
 
 
-def type_lines(text: str, **placeholders: str) -> None:
-    """Type every `ssh` line of a text on this machine, in order. Each must succeed."""
-    lines = [line for line in quoted(text) if line.startswith(("ssh ", "for host in ")) and "@" in line]
+def type_line(line: str) -> Session:
+    """Type a line on a terminal of this machine, and answer sudo. A loop ends at the first host on which it fails."""
+    print(f"$ {line}")
+    env = {"PATH": os.environ["PATH"], "TERM": "xterm"}
+    return on_terminal(["bash", "-e", "-o", "pipefail", "-c", line], {SUDO_PROMPT: f"{PASSWORD}\n"}, env=env, cwd="/")
+
+
+def type_lines(text: str, **placeholders: str) -> str:
+    """Type every `ssh` line of a text in order, and return what they print. Each must succeed."""
+    lines = [line for line in commands_in(text) if line.startswith(("ssh ", "for host in ")) and "@" in line]
     assert lines, text
+    printed = ""
     for line in lines:
         typed = re.sub(r"\b[A-Z]{3,}\b", lambda word: placeholders.get(word[0], word[0]), line)
-        done = subprocess.run(
-            ["sh", "-c", typed], capture_output=True, text=True, stdin=subprocess.DEVNULL, check=False
-        )
-        assert done.returncode == 0, f"{typed}\n{done.stderr}"
+        done = type_line(typed)
+        assert done.code == 0, f"{typed}\n{done.text}"
+        printed += done.text
+    return printed
 
 
 def follow(tool: Tool, code: str, **placeholders: str) -> None:

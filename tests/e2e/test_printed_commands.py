@@ -18,7 +18,7 @@ from fleetrecover.lab import Lab, breaks, rke, systemd
 from fleetrecover.remote import open_transport
 from fleetrecover.runtime import manual
 from fleetrecover.survey.collect import take_survey
-from tests.e2e.advice import finding, follow, quoted, type_lines, types
+from tests.e2e.advice import finding, follow, quoted, type_lines, types, with_sudo_password
 from tests.e2e.conftest import ELECTION, Fleet
 from tests.e2e.outages import assert_whole
 from tests.e2e.scenes import lose_two
@@ -40,7 +40,7 @@ def run_etcd(lab: Lab, name: str, *swaps: tuple[str, str]) -> None:
 
 @types(manual.stop, manual.set_autostart, manual.rename, manual.remove, manual.switch_cron)
 def test_commands_for_containers_and_cron_leave_one_etcd_that_starts_by_itself(fleet: Fleet) -> None:
-    lab, tool = fleet(1)
+    lab, tool = with_sudo_password(*fleet(1))
     keys = lab.client().fill("/k/", 5)
     lab.shell("etcd1", "docker update --restart=no etcd")
     follow(tool, "no-restart-policy")
@@ -69,7 +69,7 @@ def test_commands_for_containers_and_cron_leave_one_etcd_that_starts_by_itself(f
 
 @types(manual.copy_out)
 def test_data_inside_a_container_is_saved_before_anything_stops_it(fleet: Fleet) -> None:
-    lab, tool = fleet(1)
+    lab, tool = with_sudo_password(*fleet(1))
     lab.shell("etcd1", "docker rm -f etcd")
     run_etcd(lab, "etcd1", ("--data-dir=/var/lib/rancher/etcd/", "--data-dir=/inside"))
     lab.wait_healthy()
@@ -84,7 +84,7 @@ def test_data_inside_a_container_is_saved_before_anything_stops_it(fleet: Fleet)
 
 @types(manual.copy_out)
 def test_data_inside_a_pod_is_saved_before_the_kubelet_deletes_it(fleet: Fleet) -> None:
-    lab, tool = fleet(1, "3.5.16", runtime="static-pod")
+    lab, tool = with_sudo_password(*fleet(1, "3.5.16", runtime="static-pod"))
     keys = {f"/k/{n}": "v" for n in range(20)}
     for key, value in keys.items():
         lab.client().put(key, value)
@@ -105,7 +105,7 @@ def test_data_inside_a_pod_is_saved_before_the_kubelet_deletes_it(fleet: Fleet) 
 
 @types(manual.pull_image)
 def test_a_container_is_built_from_an_image_that_has_to_be_pulled(fleet: Fleet) -> None:
-    lab, tool = fleet(1)
+    lab, tool = with_sudo_password(*fleet(1))
     keys, image = lab.client().fill("/k/", 5), f"127.0.0.1:5000/etcd:v{lab.version}"
     lab.write("etcd1", "/root/registry.py", Path(__file__).with_name("registry.py").read_bytes())
     lab.shell("etcd1", f"docker rm -f etcd; docker save -o /root/image.tar {rke.image_name(lab.version)}")
@@ -125,7 +125,7 @@ def test_a_container_is_built_from_an_image_that_has_to_be_pulled(fleet: Fleet) 
 
 @types(manual.rke_rotate_certificates)
 def test_rotating_certificates_as_rke_does_ends_an_outage_from_an_expired_one(fleet: Fleet) -> None:
-    lab, tool = fleet(1)
+    lab, tool = with_sudo_password(*fleet(1))
     keys, file = lab.client().fill("/k/", 5), lab.host("etcd1").path(f"{SSL}/{lab.state.hosts[0].certificate}.pem")
     valid = file.read_bytes()
     file.write_bytes(expired_certificate())
@@ -140,7 +140,7 @@ def test_rotating_certificates_as_rke_does_ends_an_outage_from_an_expired_one(fl
 @types(manual.move_file)
 def test_moving_a_damaged_database_away_lets_etcd_rebuild_it(fleet: Fleet) -> None:
     """It is advised where the files could not be checked for a salvage, so the test leaves that check out."""
-    lab, tool = fleet(1)
+    lab, tool = with_sudo_password(*fleet(1))
     keys = lab.client().fill("/k/", 5)
     lab.shell("etcd1", "docker stop etcd; dd if=/dev/zero of=/var/lib/etcd/member/snap/db bs=4096 count=2 conv=notrunc")
     inventory = load_fleet(lab.inventory)
@@ -153,7 +153,7 @@ def test_moving_a_damaged_database_away_lets_etcd_rebuild_it(fleet: Fleet) -> No
 
 @types(manual.update_peer_urls)
 def test_a_peer_url_that_names_another_host_is_corrected_through_a_healthy_member(fleet: Fleet) -> None:
-    lab, tool = fleet(3)
+    lab, tool = with_sudo_password(*fleet(3))
     first, _, third = (host.address for host in lab.state.hosts)
 
     def row() -> str:
@@ -171,7 +171,7 @@ def test_a_peer_url_that_names_another_host_is_corrected_through_a_healthy_membe
 
 @types(manual.cancel_downgrade)
 def test_a_downgrade_is_cancelled_by_the_printed_command(fleet: Fleet) -> None:
-    lab, tool = fleet(1, "3.6.14")
+    lab, tool = with_sudo_password(*fleet(1, "3.6.14"))
     lab.shell(
         "etcd1", "for n in $(seq 60); do docker exec etcd etcdctl downgrade enable 3.5 && exit; sleep 1; done; exit 1"
     )
@@ -181,7 +181,7 @@ def test_a_downgrade_is_cancelled_by_the_printed_command(fleet: Fleet) -> None:
 @pytest.mark.skipif(not systemd.PROGRAM.exists(), reason="systemd is not installed on this machine")
 @types(manual.start_unit, manual.disable_unit, manual.release_unit)
 def test_commands_for_units_leave_etcd_running_under_its_own(fleet: Fleet) -> None:
-    lab, tool = fleet(1, "3.5.30")
+    lab, tool = with_sudo_password(*fleet(1, "3.5.30"))
     keys = lab.client().fill("/k/", 5)
     try:
         manage(lab, MAKES)
@@ -208,7 +208,7 @@ OTHER = b"[Service]\nExecStart=/usr/bin/etcd\n[Install]\nWantedBy=lab.target\n"
 
 @types(manual.move_data, manual.copy_files)
 def test_a_copied_disk_is_moved_away_and_a_reinstalled_host_gets_its_certificates(fleet: Fleet) -> None:
-    lab, tool = fleet(3)
+    lab, tool = with_sudo_password(*fleet(3))
     keys = lab.client().fill("/k/", 5)
     lab.shell("etcd3", "docker stop etcd; rm -rf /var/lib/etcd/member")
     shutil.copytree(*(lab.host(name).path("/var/lib/etcd/member") for name in ("etcd1", "etcd3")))
@@ -227,7 +227,7 @@ def test_a_copied_disk_is_moved_away_and_a_reinstalled_host_gets_its_certificate
 
 @types(manual.rke_up)
 def test_hosts_that_a_recovery_leaves_out_come_back_through_rke_as_advised(fleet: Fleet) -> None:
-    lab, tool = fleet(3)
+    lab, tool = with_sudo_password(*fleet(3))
     keys, lost = lose_two(lab), lab.state.hosts[1:]
     pairs = {
         each.name: {end: lab.host("etcd1").path(f"{SSL}/{each.certificate}{end}") for end in (".pem", "-key.pem")}
