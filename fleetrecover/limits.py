@@ -261,6 +261,8 @@ TELL_AFTER = 2.0
 """Until a wait is reported."""
 TELL_AGAIN = 30.0
 """Until it is reported again."""
+STANDSTILL = 3.0
+"""Seconds without a new byte after which a transfer shows no time left."""
 TELL_TICK = 0.25
 """The interval between checks for waits to report."""
 REDRAW = 0.2

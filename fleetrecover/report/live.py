@@ -140,6 +140,8 @@ def _bytes(wait: Wait, seconds: float, now: float) -> tuple[str, ...]:
         return (formatted("{}, {}", _size(wait.moved), _duration(seconds)), _size(wait.moved), "")
     done = min(wait.moved, wait.whole)
     of = _("{done} of {total}", done=_size(done), total=_size(wait.whole))
+    if not wait.has_speed(now):
+        return (formatted("{}, {}", of, _duration(seconds)), of, _size(done), "")
     timed = _("{progress}, {duration} left", progress=of, duration=_duration(seconds_left(wait, now)))
     return (f"[{'#' * (BAR * done // wait.whole):{BAR}}] " + timed, timed, of, _size(done), "")
 

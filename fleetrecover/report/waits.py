@@ -26,6 +26,8 @@ if TYPE_CHECKING:
 QUIET = frozenset({"beat", "release-hold"})
 """Background commands, which are never reported as waits."""
 ANSWERED = _("answered")
+_FIRST_BYTES = 1_000_000
+"""Fewer bytes may be only the directories of a copy that has not begun, and say nothing about its speed."""
 
 
 @dataclass
@@ -50,11 +52,22 @@ class Wait:
     moved: int = 0
     whole: int = 0
     reported: float = 0.0  # when it last had a plain line
+    grew_at: float = field(default=0.0, kw_only=True)  # when `moved` last grew
 
     @property
     def moving(self) -> bool:
         """Whether bytes are being transferred. The command may go on after the last, for example to verify them."""
         return self.moved > 0 and not 0 < self.whole <= self.moved
+
+    def count(self, done: int, now: float) -> None:
+        """Record the bytes that have been transferred by now."""
+        if done > self.moved:
+            self.grew_at = now
+        self.moved = done
+
+    def has_speed(self, now: float) -> bool:
+        """Return whether the transfer is advancing, so that its time left can be estimated."""
+        return self.moving and self.moved >= _FIRST_BYTES and now - self.grew_at <= limits.STANDSTILL
 
 
 def seconds_left(wait: Wait, now: float) -> float:
@@ -160,7 +173,8 @@ class Waits:
         """Record the bytes done and the total for this thread's latest remote command."""
         wait: Wait | None = getattr(self._here, "wait", None)
         if wait is not None:
-            wait.moved, wait.whole = done, whole or wait.whole
+            wait.whole = whole or wait.whole
+            wait.count(done, self.clock())
 
     def get(self, key: int) -> Wait:
         """Return an open wait."""
@@ -223,7 +237,7 @@ class Waits:
                     continue
                 text = wait.text
                 if moving := next(
-                    (each for each in waits if each.node == wait.node and each.whole and each.moving), None
+                    (each for each in waits if each.node == wait.node and each.whole and each.has_speed(now)), None
                 ):
                     moved = _(
                         "{done:,.0f} of {whole:,.0f} MB, {seconds:.0f} s left",
@@ -356,7 +370,8 @@ class PatientTransport:
             while not ended.wait(pause):
                 pause = limits.POLL
                 try:
-                    wait.moved = probe.parse(self._inner.batch(host, [probe.command])[0])
+                    [result] = self._inner.batch(host, [probe.command])
+                    wait.count(probe.parse(result), self._waits.clock())
                 except FleetRecoverError:
                     continue  # it may not exist yet, and the command itself reports real failures
 
@@ -378,7 +393,7 @@ class PatientTransport:
             text = asked = _("transferring data") if transfer else _("collecting state")
         else:
             asked = _("running {asked}", asked=asked)
-        most = None if limit is None else limit + self._connect
+        most = None if limit is None or not self._waits.verbose else limit + self._connect
         key = self._waits.begin(host.name, text, asked=asked, limit=most, connect=self._connect)
         how = _("no response")
         before = ARRIVING.set(self._waits.moved)

@@ -59,9 +59,16 @@ def test_a_step_stands_below_its_stage_which_has_its_number_in_the_plan() -> Non
 
 
 def test_what_moves_is_counted() -> None:
-    copy = asked("etcd1", 0.0, moved=120_000_000, whole=1_200_000_000)
+    copy = asked("etcd1", 0.0, moved=120_000_000, whole=1_200_000_000, grew_at=59.0)
     [line] = frame(["etcd1"], Picture((copy,), {}), 60.0, (80, 24))
     assert line == "  etcd1  running machine, …  [#         ] 120 MB of 1,200 MB, 9 min 0 s left"
+
+
+@pytest.mark.parametrize(("moved", "grew_at"), [(20_000, 59.0), (120_000_000, 30.0)], ids=["not-begun", "stalled"])
+def test_a_transfer_that_does_not_advance_shows_no_time_left(moved, grew_at) -> None:
+    copy = asked("etcd1", 0.0, moved=moved, whole=1_200_000_000, grew_at=grew_at)
+    [line] = frame(["etcd1"], Picture((copy,), {}), 60.0, (80, 24))
+    assert line.endswith(" of 1,200 MB, 1 min 0 s")
 
 
 def test_bytes_reach_the_wait_of_the_thread_that_moves_them() -> None:
