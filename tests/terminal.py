@@ -40,7 +40,7 @@ class Session:
 
 
 def on_terminal(argv, answers, *, env, cwd, meanwhile=lambda: None):
-    """Run a program at 80 x 24. `answers` maps the pattern of a question to the keys to type, or to a function that returns them."""
+    """Run a program at 80 x 24. `answers` maps the pattern of a question to the keys to type, or a function for them."""
     pid, terminal = pty.fork()
     if not pid:
         try:

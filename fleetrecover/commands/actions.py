@@ -87,7 +87,9 @@ def move_aside(quiet: Quiet, paths: RunPaths, data: str, part: str = "original")
     member, target = posixpath.join(data, "member"), posixpath.join(paths.at(part), "member")
     there = wal_dir.data_there(paths, member)
     alone = [f"[ -e {quote(member)} ] || : > {quote(paths.at(part))}/{wal_dir.NO_MEMBER}"] if paths.wal else []
-    return Action.of(
+    move = f"mv {quote(member)} {quote(target)}"
+    move_wal = [f"mv {quote(paths.wal)} {quote(paths.wal_at(part))}"] if paths.wal else []
+    action = Action.of(
         "keep-data",
         [
             *wal_dir.reunite(paths, data, quiet(data, paths.wal)),
@@ -98,14 +100,13 @@ def move_aside(quiet: Quiet, paths: RunPaths, data: str, part: str = "original")
             f"chmod 700 {quote(paths.at(part))}",
             *alone,
             *wal_dir.out(paths, part),
-            f"[ ! -e {quote(member)} ] || mv {quote(member)} {quote(target)}"
-            if paths.wal
-            else f"mv {quote(member)} {quote(target)}",
+            f"[ ! -e {quote(member)} ] || {move}" if paths.wal else move,
             synced(paths.root),
         ],
         undo=f"mv {quote(target)} {quote(member)}"
         + (f"; mv {quote(paths.wal_at(part))} {quote(paths.wal)}" if paths.wal else ""),
     )
+    return action.outlined(*move_wal, move)
 
 
 def as_data(data: str, target: str) -> list[str]:
@@ -123,7 +124,7 @@ def enough(where: str, need: int) -> list[str]:
 def probe_reflink(paths: RunPaths) -> Action:
     """Check that reflinks work, before anything is stopped or moved in reliance on them."""
     one, two = quote(paths.at("reflink-1")), quote(paths.at("reflink-2"))
-    return Action.of(
+    action = Action.of(
         "probe-reflink",
         [
             "umask 077",
@@ -134,6 +135,7 @@ def probe_reflink(paths: RunPaths) -> Action:
         ],
         undo=_("no files remain"),
     )
+    return action.outlined()
 
 
 def _compared_copy(paths: RunPaths, member: str, away: str, need: int) -> list[str]:
@@ -168,7 +170,7 @@ def keep_elsewhere(quiet: Quiet, paths: RunPaths, data: str, *, work: str, need:
     away = posixpath.join(work, paths.run)
     there, link = posixpath.join(away, "original"), paths.at("original")
     member, partial = posixpath.join(data, "member"), paths.at("partial")
-    return Action.of(
+    action = Action.of(
         "keep-elsewhere",
         [
             "umask 077",
@@ -196,6 +198,9 @@ def keep_elsewhere(quiet: Quiet, paths: RunPaths, data: str, *, work: str, need:
         timeout=limits.COPY,
         undo=_("copy the data back from {existing} and verify it", existing=there),
     )
+    return action.outlined(
+        f"cp -a {quote(member)} {quote(there)}/member", f"mv {quote(member)} {quote(partial)}/member"
+    )
 
 
 def _wal_into_member(paths: RunPaths, partial: str) -> list[str]:
@@ -218,7 +223,7 @@ def copy_original(paths: RunPaths, data: str, *, need: int, reflink: bool = Fals
     if reflink:
         one = f'cp -a --reflink=always "$1" "$2" || {{ rm -rf -- {copy}; exit {NO_REFLINK}; }}'
     first = int(first_segment.partition("-")[0] or "0", 16)
-    return Action.of(
+    action = Action.of(
         "copy",
         [
             f"rm -rf -- {quote(partial)} {quote(paths.at('work'))} {quote(paths.at('booted'))}",
@@ -236,6 +241,7 @@ def copy_original(paths: RunPaths, data: str, *, need: int, reflink: bool = Fals
         undo=_("rm -rf {partial} (a temporary copy)", partial=quote(partial)),
         ends_alone=True,
     ).writing(partial, need)
+    return action.outlined(f"cp -a {original} {copy}")
 
 
 def _without_old_segments(member: str, target: str, first: int) -> list[str]:
@@ -262,7 +268,7 @@ def append_to_wal(paths: RunPaths, append: Append) -> Action:
     segment = quote(posixpath.join(paths.at("partial"), "member", "wal", append.segment))
     offset, size = append.offset, len(append.data)
     written = f"tail -c +{offset + 1} {segment} | head -c {size}"
-    return Action.of(
+    action = Action.of(
         "raise-commit",
         [
             f"if [ \"$({written} | od -An -v -tx1 | tr -d ' \\n')\" = {append.data.hex()} ]; then exit 0; fi",
@@ -277,12 +283,13 @@ def append_to_wal(paths: RunPaths, append: Append) -> Action:
         ],
         undo=_("only the copy is changed"),
     )
+    return action.outlined(f"dd of={segment} …")
 
 
 def rename_part(paths: RunPaths, source: str, target: str) -> Action:
     """Rename a part of the run's directory. Its name records the run's progress."""
     old, new = quote(paths.at(source)), quote(paths.at(target))
-    return Action.of(
+    action = Action.of(
         f"{source}-to-{target}",
         [
             f"[ ! -e {new} ] || {{ [ ! -e {old} ] && exit 0 || exit {OCCUPIED}; }}",
@@ -291,6 +298,7 @@ def rename_part(paths: RunPaths, source: str, target: str) -> Action:
         ],
         undo=_("only the copy is changed"),
     )
+    return action.outlined(f"mv {old} {new}")
 
 
 def _json(proof: Mapping[str, object]) -> bytes:
@@ -312,7 +320,9 @@ def adopt(paths: RunPaths, data: str, part: str = "reset") -> Action:
     source, member = posixpath.join(paths.at(part), "member"), posixpath.join(data, "member")
     # If the WAL directory is inside the data directory, the container runtime has created a mount point in the part.
     empty = f"rm -rf -- {quote(paths.at(part))}" if paths.wal else f"rmdir {quote(paths.at(part))}"
-    return Action.of(
+    move = f"mv {quote(source)} {quote(member)}"
+    copy_wal = [f"cp -a {quote(source)}/wal {quote(paths.wal)}"] if paths.wal else []
+    action = Action.of(
         "adopt",
         [
             f"if [ -e {quote(member)} ]; then [ ! -e {quote(source)} ] || exit {OCCUPIED};"
@@ -321,7 +331,7 @@ def adopt(paths: RunPaths, data: str, part: str = "reset") -> Action:
             *wal_dir.same_place(paths),
             ownership.admit(source, data),
             *wal_dir.put(paths, part),
-            f"mv {quote(source)} {quote(member)}",
+            move,
             empty,
             synced(data),
         ],
@@ -332,6 +342,7 @@ def adopt(paths: RunPaths, data: str, part: str = "reset") -> Action:
             position=quote(paths.at("withdrawn")),
         ),
     )
+    return action.outlined(*copy_wal, move)
 
 
 def _nothing_kept(paths: RunPaths) -> str:
@@ -343,7 +354,8 @@ def _nothing_kept(paths: RunPaths) -> str:
 def reunite(quiet: Quiet, paths: RunPaths, data: str) -> Action:
     """Move a separate WAL back in place if an interruption separated it from its data. Run this before starting etcd."""
     lines = wal_dir.reunite(paths, data, quiet(data, paths.wal))
-    return Action.of("reunite", lines or [":"], shown="check that the WAL is in place", undo=_("nothing to undo"))
+    action = Action.of("reunite", lines or [":"], shown="check that the WAL is in place", undo=_("nothing to undo"))
+    return action.outlined()
 
 
 def ensure_data_dir(
@@ -404,7 +416,8 @@ def mark(paths: RunPaths, word: str, proof: Mapping[str, object] | None = None) 
     """
     ended = [f"rm -f {quote(paths.at('undoing'))}"] if word == "finished" else []
     marked = f": > {quote(paths.at(word))}" if proof is None else write_file(paths.at(word), _json(proof))
-    return Action.of(f"mark-{word}", [marked, *ended, synced(paths.root)])
+    action = Action.of(f"mark-{word}", [marked, *ended, synced(paths.root)])
+    return action.outlined()
 
 
 def put_data_back(quiet: Quiet, paths: RunPaths, data: str) -> Action:

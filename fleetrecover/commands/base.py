@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Generic, Self, TypeVar
 
 from fleetrecover import limits
@@ -65,11 +65,15 @@ class Action:
 
     `ends_alone` means that it can be killed at any time without harm, because an incomplete copy is discarded. It then
     exits when the node notices that its SSH connection is gone.
+
+    `outline` has the commands that an operator would type instead, without the script's guards and flushes. It is None
+    if the command is displayed that way already.
     """
 
     command: Command
     undo: str = ""
     ends_alone: bool = False
+    outline: tuple[str, ...] | None = field(default=None, kw_only=True)
 
     @classmethod
     def of(
@@ -85,6 +89,10 @@ class Action:
         """Build an Action from script lines that stop at the first failure. `shown` defaults to the lines."""
         script = "\n".join(["set -eu", "umask 077", *lines, ""])
         return cls(Command(name, script, timeout=timeout, shown=shown or "\n".join(lines)), undo, ends_alone)
+
+    def outlined(self, *commands: str) -> Action:
+        """Return a copy with this outline."""
+        return replace(self, outline=commands)
 
     def writing(self, path: str, size: int) -> Action:
         """Return a copy whose progress is how far `path` has grown towards `size` bytes."""

@@ -256,12 +256,16 @@ processes are found by the container id in their cgroup.
 """
 
 
+def _stop(cli: str, name: str) -> str:
+    return f"{cli} stop -t {limits.STOP_GRACE} {name}"
+
+
 def _stopped(cli: str, name: str, *, unless: str = "") -> list[str]:
     """Return lines that stop a container gracefully, even if the runtime has lost track of it. Arguments are quoted.
 
     If the command `unless` succeeds, the container has exited: `stop` is skipped, but stray processes are still killed.
     """
-    stop = f"{cli} stop -t {limits.STOP_GRACE} {name} >/dev/null"
+    stop = f"{_stop(cli, name)} >/dev/null"
     return [UNSEEN, f"{unless} || {stop}" if unless else stop, f"unseen {cli} {name} || :"]
 
 
@@ -281,7 +285,7 @@ def fence(cli: str, container_id: str, name: str, kept_name: str, *, paused: boo
     """Disable etcd's restart policy, stop it gracefully so that it flushes its commit index, and rename it."""
     cli = quote(cli)
     cid = quote(container_id)
-    return _minding(
+    action = _minding(
         "fence",
         [
             f"{cli} update --restart=no {cid} >/dev/null",
@@ -302,6 +306,11 @@ def fence(cli: str, container_id: str, name: str, kept_name: str, *, paused: boo
             kept_name=kept_name,
             name=name,
         ),
+    )
+    return action.outlined(
+        f"{cli} update --restart=no {quote(name)}",
+        _stop(cli, quote(name)),
+        f"{cli} rename {quote(name)} {quote(kept_name)}",
     )
 
 
@@ -397,7 +406,7 @@ def remove_container(cli: str, name: str, run_label: str, run: str) -> Action:
     cli = quote(cli)
     label = "{{index .Config.Labels " + json.dumps(run_label) + "}}"
     template = quote(f"{{{{.Id}}}} {{{{.HostConfig.RestartPolicy.Name}}}} {label}")  # podman has no word for no policy
-    return _minding(
+    action = _minding(
         "remove-container",
         [
             f"said=$({cli} inspect --type container -f {template} {quote(name)} 2>/dev/null) || exit 0",
@@ -410,12 +419,14 @@ def remove_container(cli: str, name: str, run_label: str, run: str) -> Action:
         timeout=limits.CONTAINER,
         undo=_("the run created this container and can create it again"),
     )
+    return action.outlined(_stop(cli, quote(name)), f"{cli} rm {quote(name)}")
 
 
 def restart_container(cli: str, name: str) -> Action:
     """Restart a container gracefully, unchanged."""
     how = f"restart -t {limits.STOP_GRACE}"
-    return _minding("restart", [UNSEEN, _started(quote(cli), quote(name), how)], timeout=limits.CONTAINER)
+    action = _minding("restart", [UNSEEN, _started(quote(cli), quote(name), how)], timeout=limits.CONTAINER)
+    return action.outlined(f"{quote(cli)} {how} {quote(name)}")
 
 
 def stop_container(cli: str, name: str) -> Action:
@@ -444,7 +455,7 @@ def start_original(cli: str, container_id: str, name: str, restart_policy: str) 
     """Start a node's original container with its name, restart policy and command. Unpause it if it is paused."""
     cli = quote(cli)
     cid = quote(container_id)
-    return _minding(
+    action = _minding(
         "start",
         [
             *_named(cli, cid, name),
@@ -457,18 +468,24 @@ def start_original(cli: str, container_id: str, name: str, restart_policy: str) 
         timeout=limits.START_REBUILT,
         undo=_("stop and rename the container again"),
     )
+    return action.outlined(
+        f"{cli} rename {cid} {quote(name)}",
+        f"{cli} update --restart={quote(restart_policy)} {quote(name)}",
+        f"{cli} start {quote(name)}",
+    )
 
 
 def give_name_back(cli: str, container_id: str, was: str, name: str) -> Action:
     """Give a container, which may be running, its original name unless the name is taken."""
     cid, cli = quote(container_id), quote(cli)
-    return Action.of(
+    action = Action.of(
         "give-name-back",
         [
             *_named(cli, cid, name),
         ],
         undo=f"{cli} rename {quote(name)} {quote(was)}",
     )
+    return action.outlined(f"{cli} rename {quote(was)} {quote(name)}")
 
 
 def start_existing(cli: str, name: str) -> Action:

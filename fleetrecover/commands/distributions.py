@@ -152,7 +152,8 @@ def end_join(config: str, unit: str = "") -> Action:
         lines.append(f"if [ -e {override} ]; then rm {override}; systemctl daemon-reload; fi")
     # last, because a resumed run recognizes an unfinished join by this file
     lines.append(f"rm -f {quote(f'{config}.d/{JOIN}')}")
-    return Action.of("end-join", lines)
+    action = Action.of("end-join", lines)
+    return action.outlined(lines[-1])
 
 
 def _override(unit: str) -> str:

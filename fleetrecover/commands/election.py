@@ -92,7 +92,8 @@ def call(candidate: ElectionCandidate) -> Action:
     if candidate.term != ANY_TERM:
         shown += f", in term {candidate.term}"
     timeout = limits.CALLED * tries / TRIES
-    return Action.of("call-election", lines, timeout=timeout, shown=shown, undo=_("an election changes no data"))
+    action = Action.of("call-election", lines, timeout=timeout, shown=shown, undo=_("an election changes no data"))
+    return action.outlined()
 
 
 keep_old_names(__name__)

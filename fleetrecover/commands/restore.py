@@ -353,21 +353,23 @@ def stop_neighbours(cli: str, paths: RunPaths, names: Sequence[str]) -> Action:
     `CLI stop` keeps the restart policy, so the container starts again after a reboot, as it should.
     """
     target = quote(paths.at("stopped"))
+    stop = f"{quote(cli)} stop -t 15"
     lines = ["umask 077", f"touch {target}"]
     for name in names:
         state = f"$({quote(cli)} inspect --type container -f '{{{{.State.Running}}}}' {quote(name)} 2>/dev/null || echo gone)"
         lines += [
             f'if [ "{state}" = true ]; then',
             f"  grep -qxF {quote(name)} {target} || {{ echo {quote(name)} >> {target}; {flush_tree(target)}; }}",
-            f"  {quote(cli)} stop -t 15 {quote(name)} >/dev/null",
+            f"  {stop} {quote(name)} >/dev/null",
             "fi",
         ]
-    return snapshot_action(
+    action = snapshot_action(
         "stop-neighbours",
         lines,
         timeout=limits.NEIGHBOUR + limits.NEIGHBOUR * len(names),
         undo=f"{cli} start {' '.join(names)}",
     )
+    return action.outlined(*(f"{stop} {quote(name)}" for name in names))
 
 
 def start_neighbours(cli: str, names: Sequence[str]) -> Action:

@@ -63,10 +63,18 @@ def consequences(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> list[tuple
         (_("Downtime"), [downtime(survey, plan)]),
         *_salvage(survey, plan),
         (_("Changes"), [_changes(plan)]),
-        *((_("Left out"), [formatted("{}: {}", name, without_host(name, why))]) for name, why in plan.left_out.items()),
+        *((_("Left out"), [formatted("{}: {}", hosts, why)]) for hosts, why in left_out_rows(plan)),
         *((_("Note"), [note]) for note in plan.notes),
         (_("Rollback"), [_rollback(plan)]),
     ]
+
+
+def left_out_rows(plan: Plan) -> list[tuple[str, str]]:
+    """Return the hosts that are left out, and why. Hosts with the same reason share a row."""
+    hosts: dict[str, list[str]] = {}
+    for name, why in plan.left_out.items():
+        hosts.setdefault(without_host(name, why), []).append(name)
+    return [(", ".join(names), why) for why, names in hosts.items()]
 
 
 def _goal(plan: Plan) -> str:
@@ -74,12 +82,14 @@ def _goal(plan: Plan) -> str:
         return _("resume the unfinished run")
     if plan.method is not None and plan.method.name == RESEED:
         hosts = sorted({step.node for step in plan.steps if isinstance(step, AdoptSeed)})
+        if hosts == [plan.survivor]:
+            return _("make {survivor} a one-member cluster", survivor=plan.survivor)
         return _("reseed {hosts} from {survivor}", hosts=_names(hosts, "member"), survivor=plan.survivor)
     if plan.method is not None:
         return (
             _("reset {survivor}, then add {joins}", survivor=plan.survivor, joins=_names(plan.joins, "member"))
             if plan.joins
-            else _("reset {survivor}", survivor=plan.survivor)
+            else _("reset {survivor} to a one-member cluster", survivor=plan.survivor)
         )
     return {Remedy.START: _("start the members"), Remedy.FINISH: _("finish the run")}.get(
         plan.remedy, _("repair the cluster")

@@ -25,6 +25,7 @@ from fleetrecover.planning.conclusion import Conclusion, blocked_by, blocking_ca
 from fleetrecover.planning.plan import Plan
 from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.report.advice import advice_for, without_recover
+from fleetrecover.report.confirmation import left_out_rows
 from fleetrecover.report.data_loss import after_recovery
 from fleetrecover.report.fit import Cut, fitting
 from fleetrecover.report.losses import print_all, print_objects
@@ -158,8 +159,8 @@ def _bad(found: Certificate) -> bool:
     return bool((found.problem and not found.hidden) or found.faults) or found.expired or wrong
 
 
-def print_plan(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *, commands: bool = True) -> None:
-    """Print every step with its commands, its checks and how it is undone."""
+def print_plan_heading(out: Console, plan: Plan) -> None:
+    """Print a plan's id, its method and what becomes of the revision."""
     out.print(
         _("\n[bold]Plan {run}[/] (resumes that run)", run=escaped(plan.run))
         if plan.resumed
@@ -169,6 +170,11 @@ def print_plan(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *
         prose(out, _("Method: {method}: {reason}.", method=plan.method.name, reason=plan.method.why))
     if plan.revision is not None:
         prose(out, _("Revision: {details}", details=revision_details(plan.revision)))
+
+
+def print_plan(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *, commands: bool = True) -> None:
+    """Print every step with its commands, its checks and how it is undone."""
+    print_plan_heading(out, plan)
     stages = [*plan.stages, *([plan.closing] if plan.closing else [])]
     if commands:
         print_stages(out, stages)
@@ -188,8 +194,13 @@ def print_plan(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *
             for word, told in ((_("before"), said.before), (_("after"), said.after), (_("undo"), said.undo)):
                 if told:
                     prose(out, told, first=formatted("        {:7} ", word + ":"), then=" " * 16)
-    for name, why in plan.left_out.items():
-        prose(out, _("Left out: {name}: {reason}", name=name, reason=without_host(name, why)))
+    print_plan_notes(out, plan)
+
+
+def print_plan_notes(out: Console, plan: Plan) -> None:
+    """Print the hosts that a plan leaves out, its notes and the objects that it gives up."""
+    for name, why in left_out_rows(plan):
+        prose(out, _("Left out: {name}: {reason}", name=name, reason=why))
     for note in plan.notes:
         prose(out, _("Note: {note}", note=note))
     print_all(out, plan.lost_objects)
@@ -425,13 +436,16 @@ class ConsoleEvents:
 
     def step_begins(self, step: Step) -> None:
         """Note that a step has started. Without `verbose` it is shown only if it takes long."""
-        most = limit_of(step, self.fleet)
-        name, limit = name_of(step), limit_text(most)
-        key = self._waits.begin(step.node, formatted("{}, {}", name, limit), step=name, run=step.paths.run, limit=most)
+        name = text = name_of(step)
+        most = None
+        if self.verbose:  # otherwise a timeout would be read as an estimate
+            most = limit_of(step, self.fleet)
+            text = formatted("{}, {}", name, limit_text(most))
+        key = self._waits.begin(step.node, text, step=name, run=step.paths.run, limit=most)
         with self._lock:
             self._keys[id(step)] = key
         if self.verbose:
-            self._say(formatted("   … {}: {}, {}", escaped(step.node), name, limit))
+            self._say(formatted("   … {}: {}", escaped(step.node), text))
 
     def step_ends(self, step: Step, outcome: StepResult) -> None:
         """Print a failure at once, and a stage's line when its last step has finished."""

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from rich.console import Console
 
+from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
@@ -63,8 +64,23 @@ def _headline(survey: Survey, diagnosis: Diagnosis, reason: str) -> str:
 
 def _reason(survey: Survey, diagnosis: Diagnosis) -> str:
     voters = diagnosis.voters
+    responding = sum(1 for voter in voters if voter.host and ssh_responds(survey.node(voter.host)))
     with_data = sum(1 for voter in voters if voter.host and _has_data(survey.node(voter.host), diagnosis))
-    if diagnosis.remedy is Remedy.RESET and diagnosis.open_run is None and with_data < diagnosis.quorum:
+    is_split = diagnosis.cause is not None and bool(diagnosis.cause.sides)
+    reason = reason_for_verdict(diagnosis) or (_("split brain") if is_split else "")
+    needs_reset = diagnosis.remedy is Remedy.RESET and diagnosis.open_run is None
+    # A voter without a host in the inventory was not asked.
+    too_few_respond = all(voter.host for voter in voters) and responding < diagnosis.quorum
+    if too_few_respond and (needs_reset or not reason):
+        return ngettext(
+            "{responding} of {count} members is reachable, {quorum} are needed",
+            "{responding} of {count} members are reachable, {quorum} are needed",
+            responding,
+            responding=responding,
+            count=len(voters),
+            quorum=diagnosis.quorum,
+        )
+    if needs_reset and with_data < diagnosis.quorum:
         return ngettext(
             "no leader; {with_data} of {count} members has data, {quorum} are needed",
             "no leader; {with_data} of {count} members have data, {quorum} are needed",
@@ -73,8 +89,7 @@ def _reason(survey: Survey, diagnosis: Diagnosis) -> str:
             count=len(voters),
             quorum=diagnosis.quorum,
         )
-    is_split = diagnosis.cause is not None and bool(diagnosis.cause.sides)
-    return reason_for_verdict(diagnosis) or (_("split brain") if is_split else "")
+    return reason
 
 
 def reason_for_verdict(diagnosis: Diagnosis) -> str:

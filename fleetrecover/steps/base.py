@@ -7,15 +7,24 @@ exactly what it needs to run, so that a plan can be saved, printed and compared.
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import ClassVar
 
 from fleetrecover._compat import keep_old_names
 from fleetrecover.commands import actions
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.language import joined
+from fleetrecover.facts import Definition
+from fleetrecover.language import _, joined
 from fleetrecover.runtime import Runtime
+
+
+@dataclass(frozen=True)
+class Launch:
+    """In an outline, the start of an instance that was derived from `source`, or else from the host's own definition."""
+
+    definition: Definition
+    source: Definition | None = None
 
 
 @dataclass(frozen=True)
@@ -23,7 +32,7 @@ class Explained:
     """The description of a step: what it does, its commands, the checks before and after, and how it is undone.
 
     `seconds` is the sum of its commands' timeouts, or 0 if unknown. Values that are known only at run time (a joiner's
-    initial cluster, a member id) are shown in angle brackets.
+    initial cluster, a member id) are shown in angle brackets. `outline` has the commands that an operator would type.
     """
 
     title: str
@@ -32,6 +41,7 @@ class Explained:
     after: str
     undo: str
     seconds: float = 0.0
+    outline: tuple[str | Launch, ...] = field(default=(), kw_only=True)
 
 
 @dataclass(frozen=True)
@@ -125,7 +135,20 @@ def said(title: str, did: Sequence[Action], before: str, after: str, undo: str |
     commands = tuple(action.command.display for action in did)
     seconds = sum(action.command.timeout for action in did)
     how = joined("; ", (action.undo for action in did if action.undo)) if undo is None else undo
-    return Explained(title, commands, before, after, how, seconds)
+    return Explained(title, commands, before, after, how, seconds, outline=outline_of(*did))
+
+
+def outline_of(*did: Action) -> tuple[str, ...]:
+    """Return the commands that an operator would type for these actions."""
+    commands: list[str] = []
+    for action in did:
+        commands += [action.command.display] if action.outline is None else action.outline
+    return tuple(commands)
+
+
+def derived_with(replacements: Sequence[str]) -> tuple[str, ...]:
+    """Return the outline's line for a definition that was derived from another member's, if it was."""
+    return (_("# another member's flags, with this host's name and address"),) if replacements else ()
 
 
 def together(step: Step, rt: Runtime) -> tuple[Action, ...]:

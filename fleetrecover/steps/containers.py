@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from fleetrecover import limits
@@ -13,7 +13,7 @@ from fleetrecover.commands.shell import quote
 from fleetrecover.facts import Definition
 from fleetrecover.language import _, ngettext
 from fleetrecover.runtime import Runtime
-from fleetrecover.steps.base import ActionStep, Explained, OwnAffair, Step, said, together
+from fleetrecover.steps.base import ActionStep, Explained, Launch, OwnAffair, Step, said, together
 
 
 @dataclass(frozen=True)
@@ -78,7 +78,8 @@ class Preserve(ActionStep):
             keep_as=self.keep_as,
             name=self.name,
         )
-        return self.said(title, after=_("the copy exists"), rt=rt)
+        create = f"{rt.cli} create … --name={self.keep_as}"
+        return replace(self.said(title, after=_("the copy exists"), rt=rt), outline=(create,))
 
     def told(self) -> str:
         return self.keep_as
@@ -223,6 +224,7 @@ class StartRebuilt(Step):
             _("--force-new-cluster is not set"),
             _("a linearizable read succeeds"),
             _("remove it (the original is backed up)"),
+            outline=(Launch(self.spec),),
         )
 
 

@@ -15,12 +15,12 @@ from fleetrecover.etcd.log import Append
 from fleetrecover.facts import Definition
 from fleetrecover.language import _
 from fleetrecover.runtime import LOOPBACK, Runtime
-from fleetrecover.steps.base import ActionStep, Explained, Step, said
+from fleetrecover.steps.base import ActionStep, Explained, Launch, Step, outline_of, said
 
 
 def quarantine_removed(step: Step, rt: Runtime, names: Iterable[str]) -> tuple[Action, ...]:
     """Return the actions that remove containers left by an interrupted run, so that none runs on a copy that is changed."""
-    return tuple(rt.remove(name, step.paths.run) for name in names)
+    return tuple(rt.remove(name, step.paths.run).outlined() for name in names)
 
 
 def bump_in_place(step: Step, rt: Runtime, container: str, part: str, boot: str) -> tuple[str, ...]:
@@ -209,14 +209,17 @@ class Quarantine(Step):
         elif self.bump:
             raises = _("; raise its revision by {bump:,} and compare its keys", bump=self.bump)
             proves = (*bump_in_place(self, rt, self.container, "booted", rt.shown(self.spec)), *proves)
+        before = actions.rename_part(self.paths, "work", "booted")
+        after = actions.rename_part(self.paths, "booted", "reset")
+        remove = rt.remove(self.container, self.paths.run)
         commands = (
-            actions.rename_part(self.paths, "work", "booted").command.display,
+            before.command.display,
             rt.shown(self.spec),
             *([f"{etcdctl} … compact --physical <its revision>; defrag"] if self.shrinks else ()),
             *proves,
             _("write {path}", path=self.paths.proof),
-            actions.rename_part(self.paths, "booted", "reset").command.display,
-            rt.remove(self.container, self.paths.run).command.display,
+            after.command.display,
+            remove.command.display,
         )
         return Explained(
             _("reset the copy in isolation: no network, no restart policy") + raises,
@@ -228,6 +231,7 @@ class Quarantine(Step):
                 min_revision=self.min_revision,
             ),
             _("only the copy is changed"),
+            outline=(*outline_of(before), Launch(self.spec), *outline_of(after, remove)),
         )
 
 

@@ -58,4 +58,4 @@ class StartStopped(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         command = rt.hand.start(f"<those of {', '.join(self.names)} that the run had stopped>")
-        return Explained(self.words, (command,), _("the run recorded which were running"), "", "")
+        return Explained(self.words, (command,), _("the run recorded which were running"), "", "", outline=(command,))

@@ -11,12 +11,18 @@ from fleetrecover.commands.base import Action
 from fleetrecover.facts import Definition
 from fleetrecover.language import _, joined
 from fleetrecover.runtime import Runtime
-from fleetrecover.steps.base import Explained, Step
+from fleetrecover.steps.base import Explained, Launch, Step, derived_with
 
 
 def asked(rt: Runtime, leader: str, words: str) -> tuple[str, ...]:
     """Return the etcdctl command that runs on the leader's node, for display only."""
     return (joined(" ", (*rt.exec("…", (), ("etcdctl", words)), _("  (on {leader})", leader=leader))),)
+
+
+def _typed(step: Step, host: str, request: str) -> str:
+    """Return an etcdctl command for an outline. Its host is named unless it is the step's own."""
+    command = f"etcdctl {request}"
+    return command if host == step.node else _("{command} (on {host})", command=command, host=host)
 
 
 @dataclass(frozen=True)
@@ -33,12 +39,14 @@ class RemoveMember(Step):
     why: str
 
     def explain(self, rt: Runtime) -> Explained:
+        request = f"member remove {self.member_id:x}"
         return Explained(
             _("remove member {member_name}: {reason}", member_name=self.member_name, reason=self.why),
-            asked(rt, self.leader, f"member remove {self.member_id:x}"),
+            asked(rt, self.leader, request),
             _("it is in the member list"),
             _("it is not in the member list"),
             _("add it again as a new member"),
+            outline=(_typed(self, self.leader, request),),
         )
 
 
@@ -65,12 +73,14 @@ class UpdateMember(Step):
         if self.detour:
             other = _("a temporary spelling of its host's peer URL, to free its current URL")
             title = _("give {member_name} {other}", member_name=self.member_name, other=other)
+        request = f"member update {self.member_id:x} --peer-urls={urls}"
         return Explained(
             title,
-            asked(rt, self.leader, f"member update {self.member_id:x} --peer-urls={urls}"),
+            asked(rt, self.leader, request),
             _("no other member has that URL"),
             _("the member list shows the new URL"),
             _("member update with the previous URL"),
+            outline=(_typed(self, self.leader, request),),
         )
 
 
@@ -83,12 +93,14 @@ class DisarmAlarm(Step):
     patience: ClassVar[float] = limits.MEMBER.total
 
     def explain(self, rt: Runtime) -> Explained:
+        request = "alarm disarm"
         return Explained(
             _("disarm the alarm CORRUPT"),
-            asked(rt, self.node, "alarm disarm"),
+            asked(rt, self.node, request),
             _("every remaining member has the same content hash"),
             _("no alarm is raised"),
             _("etcd raises it again if members differ"),
+            outline=(_typed(self, self.node, request),),
         )
 
 
@@ -111,6 +123,7 @@ class FreeSpace(Step):
             _("the alarm NOSPACE is raised"),
             _("the database is below its quota"),
             _("not possible; every key keeps its current value"),
+            outline=tuple(_typed(self, self.node, each) for each in words),
         )
 
 
@@ -130,14 +143,16 @@ class AddMember(Step):
     def explain(self, rt: Runtime) -> Explained:
         learner = " --learner" if self.learner else ""
         urls = ",".join(self.peer_urls)
+        request = f"member add {self.member_name} --peer-urls={urls}{learner}"
         return Explained(
             _("add {member_name} as a learner", member_name=self.member_name)
             if self.learner
             else _("add {member_name} as a voter", member_name=self.member_name),
-            asked(rt, self.leader, f"member add {self.member_name} --peer-urls={urls}{learner}"),
+            asked(rt, self.leader, request),
             _("it is not in the member list, and etcd is ready for a membership change"),
             _("it is in the member list"),
             "member remove",
+            outline=(_typed(self, self.leader, request),),
         )
 
 
@@ -187,6 +202,7 @@ class Join(Step):
             _("the image and files exist, and the data directory is empty"),
             _("etcd has started with its member id"),
             _("stop and remove it, and back up its data"),
+            outline=(Launch(shaped, self.spec), *derived_with(self.replacements)),
         )
 
 
@@ -203,10 +219,12 @@ class Promote(Step):
     waits: str = ""
 
     def explain(self, rt: Runtime) -> Explained:
+        request = "member promote <its id>"
         return Explained(
             _("promote the learner once it has caught up"),
-            asked(rt, self.leader, "member promote <its id>"),
+            asked(rt, self.leader, request),
             _("it is a learner and has started"),
             _("it is a voter, and a linearizable read succeeds there") if self.waits else _("it is a voter"),
             "member remove",
+            outline=(_typed(self, self.leader, request),),
         )

@@ -18,7 +18,7 @@ from fleetrecover.etcd.seed import Seed
 from fleetrecover.facts import Definition
 from fleetrecover.language import _
 from fleetrecover.runtime import Runtime
-from fleetrecover.steps.base import Explained, Step, said
+from fleetrecover.steps.base import Explained, Launch, Step, outline_of, said
 from fleetrecover.steps.data import quarantine_removed
 
 
@@ -97,6 +97,9 @@ class SeedData(Step):
                 source=self.source,
             ),
             _("rm -rf {part} (only a copy)", part=quote(part)),
+            outline=(
+                _("copy {host}:{source} to {target}", host=self.source, source=source, target=self.paths.at("work")),
+            ),
         )
 
 
@@ -144,6 +147,7 @@ class BootSeed(Step):
             else _("{need:,.0f} MB plus a margin is free", need=self.need / 1e6),
             _("it is verified once the data is staged"),
             _("only the staged data is changed") if self.itself else _("the copy is deleted"),
+            outline=(Launch(self.spec),),
         )
 
 
@@ -175,9 +179,10 @@ class ProveSeed(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         etcdctl = " ".join(rt.exec(self.container, (), ("etcdctl",)))
+        remove = rt.remove(self.container, self.paths.run)
         commands = (
             f"{etcdctl} … endpoint health; endpoint status; member list; endpoint hashkv",
-            rt.remove(self.container, self.paths.run).command.display,
+            remove.command.display,
             self.afterwards().command.display,
             _("write {path}", path=self.paths.proof),
         )
@@ -192,6 +197,7 @@ class ProveSeed(Step):
             )
             + (_("; it has the same keys as before the bump") if self.bump else ""),
             _("only the staged data is changed") if self.itself else _("the copy is deleted"),
+            outline=outline_of(remove),
         )
 
 

@@ -32,9 +32,8 @@ class OpenRun(ActionStep):
         )
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said(
-            _("record run state and the current containers"), after=_("the record can be read back"), rt=rt
-        )
+        title = _("record run state and the current containers")
+        return replace(self.said(title, after=_("the record can be read back"), rt=rt), outline=())
 
     def told(self) -> str:
         return self.paths.root

@@ -29,9 +29,10 @@ class AssemblePair(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         base = self.pair.base
+        copy = _("copy {base} to {position}/member/snap/db", base=base.label, position=self.paths.at(salvage.SCRATCH))
         commands = (
             salvage.begin(self.paths, self.need).command.display,
-            _("copy {base} to {position}/member/snap/db", base=base.label, position=self.paths.at(salvage.SCRATCH)),
+            copy,
             salvage.assemble(self.paths, self.pair, self.need).command.display,
         )
         return Explained(
@@ -40,4 +41,5 @@ class AssemblePair(Step):
             _("{need:,.0f} MB and a margin are free", need=self.need / 1e6),
             _("the database has the SHA-256 of the file that was checked"),
             _("rm -rf {part} (only a copy)", part=quote(self.paths.at(salvage.PART))),
+            outline=(copy,),
         )

@@ -13,7 +13,7 @@ from fleetrecover.commands.restore import RestoredIdentity, RestoreTool, adopt_r
 from fleetrecover.facts import Definition
 from fleetrecover.language import _
 from fleetrecover.runtime import Runtime
-from fleetrecover.steps.base import ActionStep, Explained, Step, said
+from fleetrecover.steps.base import ActionStep, Explained, Launch, Step, derived_with, said
 from fleetrecover.steps.data import bump_in_place
 
 
@@ -180,6 +180,7 @@ class StartNew(Step):
             "",
             "",
             _("remove it"),
+            outline=(Launch(self.spec, self.spec if changed else None), *derived_with(self.replacements)),
         )
 
 

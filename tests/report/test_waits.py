@@ -79,7 +79,7 @@ def test_a_long_copy_is_reported_with_its_bytes_and_the_time_left(monkeypatch, t
         try:
             while not any(wait.moved >= 3_000_000 for wait in told.waits.picture().open):
                 time.sleep(0.02)
-            assert told.after(10)[-1] == "   … etcd1: collecting state: 3 of 12 MB, 30 s left"
+            assert told.after(2)[-1] == "   … etcd1: collecting state: 3 of 12 MB, 6 s left"
         finally:
             go_on.touch()
 
@@ -109,15 +109,18 @@ def test_while_a_step_goes_on_the_questions_behind_it_are_not_told() -> None:
         ),
     ],
 )
-def test_a_step_says_what_is_waited_for_where_and_how_long_at_most(step: Any, line: str) -> None:
+def test_a_slow_step_is_named_and_only_verbose_output_has_its_timeout(step: Any, line: str) -> None:
     told, out = Told(), io.StringIO()
     events = ConsoleEvents(SafeConsole(file=out, width=160), Fleet("c", (Host("etcd1", "10.0.0.1"),)), waits=told.waits)
     events.step_begins(step)
-    assert told.after(limits.TELL_AFTER) == [f"   … etcd1: {line}"]
+    assert told.after(limits.TELL_AFTER) == [f"   … etcd1: {line.partition(',')[0]}"]
     assert out.getvalue() == ""
     events.step_ends(step, StepResult(type(step).__name__, "etcd1", 2.5, "done so"))
     assert out.getvalue() == f"   ✓ etcd1: {line.partition(',')[0]} (2.5 s): done so\n"
     assert told.waits.steps() == ()
+    events.verbose = True
+    events.step_begins(step)
+    assert out.getvalue().endswith(f"   … etcd1: {line}\n")
 
 
 class Slow(FakeTransport):
@@ -164,8 +167,9 @@ def test_a_finished_transfer_names_the_step_that_goes_on() -> None:
     told = Told()
     told.waits.begin("etcd1", "stage the data, at most 90 s", step="stage the data")
     told.waits.begin("etcd1", "transferring data")
+    told.clock.now += 9
     told.waits.moved(5_000_000, 10_000_000)
-    assert told.after(10) == ["   … etcd1: stage the data: 5 of 10 MB, 10 s left"]
+    assert told.after(1) == ["   … etcd1: stage the data: 5 of 10 MB, 10 s left"]
     told.waits.moved(10_000_000)
     assert told.after(29)[1:] == []
     assert told.after(1)[1:] == ["   … etcd1: stage the data, at most 90 s (40 s elapsed)"]
@@ -196,8 +200,8 @@ def test_a_whole_segment_shows_its_bytes_and_the_time_left(tmp_path, packs) -> N
 
     def slowly(done, whole):
         moved(done, whole)
-        if done and not lines:
-            lines.extend(told.after(10))
+        if done >= 1_000_000 and not lines:
+            lines.extend(told.after(limits.TELL_AFTER))
 
     told.waits.moved = slowly
     probe = probes.wal_file(str(tmp_path / "0.wal"))

@@ -181,7 +181,7 @@ def plan(
     image: Image = "",
     bump_revision: BumpRevision = None,
 ) -> None:
-    """Show every step of the recovery with its exact commands (read only)."""
+    """Show every step of the recovery with its commands (read only)."""
     from fleetrecover.flows.losses import losses_of_choice
     from fleetrecover.flows.observe import look
 
@@ -233,9 +233,13 @@ def _print_and_save(found: Survey, diagnosis: Diagnosis, made: Plan, output: Pat
     if settings.json:
         print_json(document | losses_field(made.lost_objects))
     else:
+        from fleetrecover.report.plan import print_outline
         from fleetrecover.report.terminal import paged
 
-        paged(settings.out, lambda out: print_plan(out, found, diagnosis, made))
+        if settings.out.is_terminal and not settings.verbose:
+            paged(settings.out, lambda out: print_outline(out, found, made))
+        else:
+            paged(settings.out, lambda out: print_plan(out, found, diagnosis, made))
     if settings.by_hand is not None:
         from fleetrecover.flows.single_step import what_next
 
