@@ -111,10 +111,12 @@ def install() -> None:
     sys.meta_path.append(RemovedModules())
 
 
-_RENAMED_IN_RECOVER = (
-    "go_on_or_back=_resume_or_undo_hint noting=_with_proof once_more=_resume_hint "
-    "rest_to_do=_describe_remaining_work since=_exit_code_after worth=_describe_data"
-)
+_MOVED_FROM_RECOVER = {
+    "flows.recover_run": (
+        "as_closed as_diagnosed go_on_or_back=_resume_or_undo_hint noting=_with_proof once_more=_resume_hint proof_of "
+        "rest_to_do=_describe_remaining_work since=_exit_code_after"
+    ),
+}
 
 # {old module: {present module: "name old_name=new_name ..."}}
 # Add an entry when you move or rename a released name. tests/compat names every one that is missing.
@@ -599,7 +601,7 @@ MOVED: dict[str, dict[str, str]] = {
     "facts": {
         "facts": ("Hold=Lease Keep=RunDir Pin=RunManifest Sign=LastWrite Starter=Supervisor StarterKind=SupervisorKind")
     },
-    "flows.recover": {"flows.recover": _RENAMED_IN_RECOVER},
+    "flows.recover": {"flows.recover": "worth=_describe_data", **_MOVED_FROM_RECOVER},
     "frozen": {"_legacy.values": "frozen"},
     "hold": {
         "apply.lease": "Holder=LeaseHolder NodeHold=NodeLease born make_holder not_taken surely_dead this_machine",
@@ -660,9 +662,10 @@ MOVED: dict[str, dict[str, str]] = {
             "settled_survey survey_for with_runs with_snapshots"
         ),
         "flows.recover": (
-            "Planned as_closed as_diagnosed drop_dead_holds judged nothing_to_do proof_of recover refuse_behind "
-            f"refuse_changed refuse_other {_RENAMED_IN_RECOVER}"
+            "Planned drop_dead_holds judged nothing_to_do recover refuse_behind "
+            "refuse_changed refuse_other worth=_describe_data"
         ),
+        **_MOVED_FROM_RECOVER,
         "flows.session": "new_run",
     },
     "redact": {"records.redact": "COMMON PUBLIC Redactor changed redacted texts"},

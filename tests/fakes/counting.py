@@ -17,7 +17,7 @@ from typing import IO, Any
 import pytest
 
 from fleetrecover.apply import waiting
-from fleetrecover.flows import recover
+from fleetrecover.flows.recover_run import RecoveryRun
 from fleetrecover.model import Command, Host, Result, Transport
 from fleetrecover.remote import fanout
 
@@ -146,6 +146,6 @@ def in_series(patch: pytest.MonkeyPatch) -> Iterator[Row]:
         patched.setattr(fanout, "_serve", _serve)
         patched.setattr(fanout, "_judge", _merge)
         patched.setattr(waiting, "wait_until", _polling(waiting.wait_until))
-        patched.setattr(recover._Run, "verify", _polling(recover._Run.verify))
+        patched.setattr(RecoveryRun, "verify", _polling(RecoveryRun.verify))
         _mine.row = Row()
         yield _mine.row

@@ -17,8 +17,7 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.docker.argv import from_argv
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import Certificate, Survey
-from fleetrecover.flows import observe, session, single_step
-from fleetrecover.flows import recover as flow
+from fleetrecover.flows import observe, recover_run, session, single_step
 from fleetrecover.flows.observe import RecoverEnvironment
 from fleetrecover.model import Command, Fleet, Host, Result, SshSettings
 from fleetrecover.records.results import StepResult
@@ -141,7 +140,7 @@ def scenario(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Callab
 
     def make(*surveys: Survey) -> Scenario:
         made = Scenario(list(surveys))
-        monkeypatch.setattr(flow, "take_survey", made.take)
+        monkeypatch.setattr(recover_run, "take_survey", made.take)
         monkeypatch.setattr(observe, "take_survey", made.take)
         monkeypatch.setattr(observe, "with_snapshots", lambda _, __, diagnosis: diagnosis)
         hold = SimpleNamespace(token="t", at_once=True)
@@ -151,7 +150,7 @@ def scenario(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Callab
             step=made.step, stage=lambda stage: [made.step(each) for each in stage.steps] and {}
         )
         monkeypatch.setattr(single_step, "Driver", applier)
-        monkeypatch.setattr(flow, "Driver", applier)
+        monkeypatch.setattr(recover_run, "Driver", applier)
         monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path))
         return made
 

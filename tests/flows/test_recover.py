@@ -18,7 +18,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.verification import Expectation, Hashes, best_seen, judge
 from fleetrecover.errors import CommandFailed, FleetRecoverError, Held, Refused, StoppedPartWay, Undetermined
 from fleetrecover.facts import RESEED, Container, NodeFacts, Problem, RunDir, RunManifest, Survey
-from fleetrecover.flows import observe, salvage, single_step
+from fleetrecover.flows import observe, recover_run, salvage, single_step
 from fleetrecover.flows import recover as flow
 from fleetrecover.flows.observe import effective, look
 from fleetrecover.planning.conclusion import conclude
@@ -418,10 +418,10 @@ class TestRevisionToReach:
         ]
         seen = survey(*nodes)
         monkeypatch.setattr(
-            flow, "verify", lambda _, __, wanted, *_seen: (seen, judge(seen, Hashes(10, {}), wanted(seen)))
+            recover_run, "verify", lambda _, __, wanted, *_seen: (seen, judge(seen, Hashes(10, {}), wanted(seen)))
         )
         scenario = Scenario([seen])
-        run = flow._Run(
+        run = recover_run.RecoveryRun(
             scenario.means(),
             RecoverOptions(),
             SimpleNamespace(),
@@ -439,7 +439,7 @@ class TestRevisionToReach:
         keep = RunDir("r1", "/d/r1", RunManifest("r1", "prod", "etcd2", "2026-01-01T00:00:00Z", "reset"), original=True)
         other = replace(keep, run="r2")
         seen = survey(node(1, log(1, [(2, 56)]), keeps=(keep, other)))
-        assert [each.run for each in flow.as_closed(seen, "r1").nodes[0].open_keeps()] == ["r2"]
+        assert [each.run for each in recover_run.as_closed(seen, "r1").nodes[0].open_keeps()] == ["r2"]
 
     def test_a_run_records_the_highest_revision_before_its_first_change(
         self, scenario: Callable[..., Scenario], monkeypatch: pytest.MonkeyPatch
@@ -450,7 +450,7 @@ class TestRevisionToReach:
             noted.append(self.highest)
             raise Confirmed
 
-        monkeypatch.setattr(flow._Run, "driver_for", driver_for)
+        monkeypatch.setattr(recover_run.RecoveryRun, "driver_for", driver_for)
         fleet = FakeFleet.broken(3, wiped=2).survey()
         first = replace(fleet.nodes[0], db=database(18, applied=22))
         with pytest.raises(Confirmed):
@@ -539,4 +539,4 @@ def test_a_failure_after_the_last_check_does_not_exit_as_a_refusal(serving: int,
     whole = recovered_survey()
     nodes = [replace(n, status=None, members=None, containers=down(i)) for i, n in enumerate(whole.nodes, 1)]
     left = replace(whole, nodes=(*whole.nodes[:serving], *nodes[serving:]))
-    assert flow._exit_code_after(conclude(left, RecoverOptions())) == code
+    assert recover_run._exit_code_after(conclude(left, RecoverOptions())) == code

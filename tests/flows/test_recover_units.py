@@ -18,7 +18,7 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, FleetRecoverError, StoppedPartWay
 from fleetrecover.facts import Survey
-from fleetrecover.flows import observe, single_step
+from fleetrecover.flows import observe, recover_run, single_step
 from fleetrecover.flows import recover as flow
 from fleetrecover.records.journal import Journal
 from tests.fakes import surveys
@@ -57,7 +57,7 @@ def units(scenario: Callable[..., Scenario], monkeypatch: pytest.MonkeyPatch) ->
     def make(*seen: Survey) -> Scenario:
         made = scenario(*seen)
         made.__class__ = ByRun
-        monkeypatch.setattr(flow, "take_survey", made.take)
+        monkeypatch.setattr(recover_run, "take_survey", made.take)
         monkeypatch.setattr(observe, "take_survey", made.take)
         monkeypatch.setattr(observe, "new_run", lambda *_: "r-now")
         ByRun.run = "r-now"
@@ -109,7 +109,7 @@ def test_a_failed_hold_releases_the_units_on_every_host(
     units: Callable[..., Scenario], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     seen = units(managed())
-    real: Any = flow.Driver
+    real: Any = recover_run.Driver
 
     def failing(*words: object, **more: object) -> object:
         made = real(*words, **more)
@@ -122,7 +122,7 @@ def test_a_failed_hold_releases_the_units_on_every_host(
         made.stage = stage
         return made
 
-    monkeypatch.setattr(flow, "Driver", failing)
+    monkeypatch.setattr(recover_run, "Driver", failing)
     with pytest.raises(StoppedPartWay, match="has not loaded the drop-in"):
         flow.recover(seen.means(), RecoverOptions())
     assert seen.done == [*HELD, *LET_GO]

@@ -18,7 +18,7 @@ import fleetrecover.cli.subcommands.snapshot
 import fleetrecover.flows.check
 import fleetrecover.flows.losses
 import fleetrecover.flows.observe
-import fleetrecover.flows.recover
+import fleetrecover.flows.recover_run
 import fleetrecover.flows.restore
 import fleetrecover.flows.salvage
 import fleetrecover.flows.undo
@@ -133,7 +133,7 @@ def _exchanged(situation: Situation) -> Iterator[tuple[Any, str, Any]]:
 
     observe = fleetrecover.flows.observe
     settled = observe.settled_survey
-    recover, undo, restore = fleetrecover.flows.recover, fleetrecover.flows.undo, fleetrecover.flows.restore
+    recover, undo, restore = fleetrecover.flows.recover_run, fleetrecover.flows.undo, fleetrecover.flows.restore
     for module in (observe, recover, undo, restore, fleetrecover.survey.verify, fleetrecover.survey.collect):
         yield module, "take_survey", survey
     for module in (observe, fleetrecover.flows.salvage, fleetrecover.flows.losses, fleetrecover.survey.verify):

@@ -18,6 +18,7 @@ import fleetrecover.facts
 import fleetrecover.flows.new_hosts
 import fleetrecover.flows.observe
 import fleetrecover.flows.recover
+import fleetrecover.flows.recover_run
 import fleetrecover.flows.salvage
 import fleetrecover.flows.session
 import fleetrecover.flows.undo
@@ -226,13 +227,14 @@ class Clock:
 _IN_OBSERVE: dict[str, Any] = {"take_survey": survey_of, "take_hashes": hashes_of}
 _IN_OBSERVE |= {"new_run": Clock.new_run, "now": Clock.now}
 _IN_OBSERVE |= {"with_fuller_snapshots": lambda survey, *_: survey}  # a world has no snapshots
-_IN_RECOVER: dict[str, Any] = {"take_survey": survey_of, "Driver": Hands, "drop_dead_holds": nothing}
+_IN_RECOVER: dict[str, Any] = {"drop_dead_holds": nothing}
 _IN_RECOVER |= dict.fromkeys(("diagnosis_document", "plan_document", "report_document"), nothing)
 _IN_UNDO: dict[str, Any] = {"take_survey": survey_of, "Driver": Hands, "look_at_kept": kept_of}
 _IN_UNDO |= {"stages_document": nothing}
 _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
     fleetrecover.flows.observe: _IN_OBSERVE,
     fleetrecover.flows.recover: {**_IN_RECOVER, "losses_of_choice": lambda *_: None},  # a world has no keys
+    fleetrecover.flows.recover_run: {"take_survey": survey_of, "Driver": Hands, "losses_of_choice": lambda *_: None},
     fleetrecover.flows.undo: {**_IN_UNDO, "losses_of_undo": lambda *_: None},
     fleetrecover.flows.new_hosts: {"_latest_attachments": lambda *_: Attachments()},  # a world has no snapshots
     fleetrecover.flows.new_hosts.DefinitionFinder: {"_left_by_a_run": lambda *_: None},  # nor files to read

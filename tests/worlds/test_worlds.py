@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 
 import fleetrecover.diagnosis.diagnose as diagnosis_module
-import fleetrecover.flows.recover as recover_module
 import fleetrecover.survivor.evidence as chosen_module
 from fleetrecover.diagnosis.quorum_lost import without_quorum
 from fleetrecover.errors import Refused
+from fleetrecover.flows.recover_run import RecoveryRun
 from fleetrecover.survivor.candidates import Candidate
 from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
 from tests.conftest import WORLDS as WORLDS_SEED
@@ -148,7 +148,7 @@ SABOTAGES: list[tuple[str, Any, str, Callable[..., Any], int]] = [
     ("I4", hands, "_move_aside", loses_the_original, 1),
     ("I5", hands, "_put_back", forgets_to_put_back, 1),
     ("I1", hands, "_raise", forgets_the_commit, 41),
-    ("I6", recover_module._Run, "after_fence", refuses_late, 1),
+    ("I6", RecoveryRun, "after_fence", refuses_late, 1),
     ("I8", diagnosis_module, "with_quorum", sees_nobody_serve, 1),
     ("I2", seams, "_advice", without_hints, 0),
 ]
