@@ -169,6 +169,7 @@ class RecoveryRun:
         return self.method == RESEED and (has_learner or bool(plan.joins))
 
     def driver_for(self, survey: Survey, plan: Plan) -> Driver:
+        """Return a driver for the plan that was made from this survey."""
         driver = Driver(
             survey,
             self.env.transport,

@@ -6,157 +6,41 @@ journal and the backup directory with `recover`, so `undo` and `clean` also work
 
 from __future__ import annotations
 
-import json
-import posixpath
 import secrets
-import time
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
-from functools import partial
-from pathlib import Path
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
 from typing import Any
 
-from fleetrecover import __version__, limits
-from fleetrecover import steps as s
-from fleetrecover.apply.actions import read_bundle
-from fleetrecover.apply.distributions import provide_binaries, provided_tools
-from fleetrecover.apply.driver import REFUSALS, Driver
-from fleetrecover.apply.events import Events
-from fleetrecover.apply.handlers import RESTORE
-from fleetrecover.apply.restore import send_snapshot, trial_boot
-from fleetrecover.apply.start import let_go
-from fleetrecover.cluster.authentication import missing_rights
-from fleetrecover.cluster.declared_dead import resolved
-from fleetrecover.cluster.instances import own_of
+from fleetrecover.apply.distributions import provide_binaries
 from fleetrecover.cluster.losses import Losses
-from fleetrecover.cluster.members import ClusterMember
-from fleetrecover.cluster.obstacles import cannot_run
-from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.cluster.run_ids import run_paths
-from fleetrecover.cluster.runs import find_open_run
-from fleetrecover.commands import probes
-from fleetrecover.commands import snapshots as commands
-from fleetrecover.commands.kubernetes import EncryptionKeys, encryption_keys
-from fleetrecover.commands.paths import DEFAULT_DATA
-from fleetrecover.commands.restore import RestoreState, RestoreTool, restore_state
-from fleetrecover.diagnosis.advice import is_rke, on_host, refuse_without_rights, rke_advice
-from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.kubernetes import KubernetesHealth, judge_kubernetes
-from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
-from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
-from fleetrecover.diagnosis.verification import Expectation, Verification, expectation
 from fleetrecover.errors import (
     CheckFailed,
-    FleetRecoverError,
-    FormatError,
-    InputError,
     Refused,
-    RemoteError,
     StoppedPartWay,
-    Undetermined,
 )
-from fleetrecover.facts import NodeFacts, Proof, Survey
-from fleetrecover.flows.history import history_reader
+from fleetrecover.facts import Survey
 from fleetrecover.flows.losses import losses_of_restore
-from fleetrecover.flows.new_hosts import DefinitionFinder, check_ready, with_definitions, with_like_certificates
-from fleetrecover.flows.salvage import more_than_a_restore, with_crash_loops
-from fleetrecover.flows.session import CHANGED, Flow, Observation, RunHandle, carry_out, new_run, unless_held
-from fleetrecover.inventory.rke_state import has_encryption_key
+from fleetrecover.flows.restore_planner import RestoreEnvironment, RestoreOptions, RestorePlanner
+from fleetrecover.flows.restore_run import RestoreReport, RestoreRun
+from fleetrecover.flows.session import CHANGED, Flow, Observation, RunHandle, carry_out
 from fleetrecover.language import _, counted, formatted, joined, term
-from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning import restore as r
-from fleetrecover.planning.conclusion import reduced_cluster_advice
-from fleetrecover.planning.new_hosts import Made, data_places
-from fleetrecover.planning.restore_inputs import KIND, ChosenSnapshot, RestoreInputs, RestorePlan
-from fleetrecover.planning.restore_preflight import check_accounted
-from fleetrecover.planning.units import HOLD, TOUCHING
+from fleetrecover.planning.restore_inputs import KIND, RestorePlan
 from fleetrecover.records.documents import stages_document
-from fleetrecover.records.journal import journaled_revision
-from fleetrecover.records.results import StepResult
-from fleetrecover.remote import look_at
-from fleetrecover.runtime import hand_of, manual, runtime_of
-from fleetrecover.snapshots.archive import Attachments
-from fleetrecover.snapshots.catalogue import SnapshotState, named_time
-from fleetrecover.snapshots.finder import SnapshotFinder
-from fleetrecover.snapshots.from_member import MemberFetcher, named_member
-from fleetrecover.snapshots.kubernetes import read_content
-from fleetrecover.snapshots.listing import (
-    local_file,
-)
-from fleetrecover.snapshots.transfer import Obtained, Progress, silent
-from fleetrecover.survey.collect import take_survey
-from fleetrecover.survey.etcd_users import etcd_users, own_definitions
-from fleetrecover.survey.kubernetes import await_servers, query_control_plane
-from fleetrecover.survey.reader import NodeReader, ReadCache
-from fleetrecover.survey.verify import verify
-from fleetrecover.util.clock import now
-from fleetrecover.util.moments import Moment
 from fleetrecover.util.signals import scratch
 from fleetrecover.util.text import by_host
-
-
-@dataclass(frozen=True)
-class RestoreEnvironment:
-    """The dependencies of a restore. `confirm` raises unless the operator agrees."""
-
-    fleet: Fleet
-    transport: Transport
-    events: Events
-    confirm: Callable[[Survey, RestorePlan], None]
-    progress: Progress = silent
-    sleep: Callable[[float], None] = time.sleep
-    clock: Callable[[], float] = time.monotonic
-
-
-@dataclass(frozen=True)
-class RestoreOptions:
-    """The command's arguments: a snapshot's name or path, the hosts declared dead, and the options."""
-
-    snapshot: str
-    dead: frozenset[str] = frozenset()
-    local: Path | None = None
-    replace_living: bool = False
-    like: Path | None = None
-    other_cluster: bool = False
-    image: str = ""
-    at: Moment | None = None
-    accept_missing_keys: bool = False
-    bump: int = 0  # by how much to raise the revision; 0 lets the plan choose
-
-
-@dataclass(frozen=True)
-class RestoreReport:
-    """The result of a restore. Seconds count from the confirmation, and `trial` is the proof of the trial boot."""
-
-    run: str
-    outcome: str
-    plan: RestorePlan
-    trial: Proof | None
-    judgement: Verification
-    seconds_to_writable: float | None
-    seconds_to_whole: float
-    outcomes: tuple[StepResult, ...] = ()
-    failures: Mapping[str, FleetRecoverError] = field(default_factory=dict)
-    losses: Losses | None = None
-    kubernetes: KubernetesHealth = field(default_factory=KubernetesHealth)
-    next: str = ""  # what to do about the hosts that were left out
-
-    @property
-    def verification(self) -> Verification:
-        """The checks of etcd and of the API servers. Only etcd's decide whether the run is finished."""
-        return replace(self.judgement, checks=(*self.judgement.checks, *self.kubernetes.checks))
 
 
 def restore(means: RestoreEnvironment, wanted: RestoreOptions) -> RestoreReport:
     """Restore. Raises InputError, Refused, Undetermined before anything was changed; StoppedPartWay, CheckFailed after."""
     with scratch() as directory:
-        return carry_out(_Restore(means, _Looker(means, wanted, directory)), means)
+        return carry_out(_Restore(means, RestorePlanner(means, wanted, directory)), means)
 
 
 def preview(means: RestoreEnvironment, wanted: RestoreOptions) -> tuple[Survey, RestorePlan]:
     """Make every check before the prompt and return the plan, changing nothing. An available cluster is no obstacle."""
     with scratch() as directory:
-        flow = _Restore(means, _Looker(means, replace(wanted, replace_living=True), directory))
+        flow = _Restore(means, RestorePlanner(means, replace(wanted, replace_living=True), directory))
         seen = flow.look(None)
         plan = replace(seen.plan, lost_objects=flow.list_losses(seen))
     if seen.survey.healthy and not (wanted.replace_living or plan.resumed):
@@ -167,19 +51,19 @@ def preview(means: RestoreEnvironment, wanted: RestoreOptions) -> tuple[Survey, 
 @dataclass(frozen=True)
 class _Restore(Flow[RestorePlan, RestoreReport]):
     means: RestoreEnvironment
-    looker: _Looker
+    planner: RestorePlanner
     command = "snapshot restore"
 
     def look(self, agreed: Observation[RestorePlan] | None) -> Observation[RestorePlan]:
         run, token = (agreed.run, agreed.plan.token) if agreed else ("", secrets.token_hex(8))
-        survey, plan = self.looker.look(run, token)
+        survey, plan = self.planner.look(run, token)
         return Observation(survey, plan.run, plan)
 
     def list_losses(self, seen: Observation[RestorePlan]) -> Losses | None:
         # In a resumed restore, the data in place may already be the snapshot's.
-        if seen.plan.resumed or self.looker.file is None:
+        if seen.plan.resumed or self.planner.file is None:
             return None
-        return losses_of_restore(seen.survey, self.means.transport, seen.plan.chosen.name, self.looker.file.path)
+        return losses_of_restore(seen.survey, self.means.transport, seen.plan.chosen.name, self.planner.file.path)
 
     def confirm(self, seen: Observation[RestorePlan]) -> None:
         self.means.confirm(seen.survey, replace(seen.plan, lost_objects=seen.losses))
@@ -205,7 +89,7 @@ class _Restore(Flow[RestorePlan, RestoreReport]):
 
     def work(self, seen: Observation[RestorePlan], grip: RunHandle) -> RestoreReport:
         provide_binaries(seen.survey, self.means.transport, self.means.events)
-        return replace(_Run(self.means, self.looker, grip).work(seen.survey, seen.plan), losses=seen.losses)
+        return replace(RestoreRun(self.means, self.planner, grip).work(seen.survey, seen.plan), losses=seen.losses)
 
     def ended(self, result: RestoreReport) -> Mapping[str, Any]:
         return {
@@ -242,448 +126,6 @@ class _Restore(Flow[RestorePlan, RestoreReport]):
                 hint=_("fix that, then run the same command again"),
             )
         return result
-
-
-# --- survey and plan ---
-
-
-@dataclass
-class _Looker:
-    """Surveys and plans. The snapshot is fetched and checked once, and kept as `file`.
-
-    `known` caches each image's restore tool by image id.
-    """
-
-    means: RestoreEnvironment
-    wanted: RestoreOptions
-    directory: Path
-    file: Obtained | None = None
-    chosen: ChosenSnapshot | None = None
-    known: dict[str, RestoreTool] = field(default_factory=dict)
-    finder: DefinitionFinder | None = None
-    places: Mapping[str, tuple[str, str]] = field(default_factory=dict)
-    later_writes: tuple[str, ...] | None = None
-
-    def look(self, run: str, token: str) -> tuple[Survey, RestorePlan]:
-        survey = take_survey(self.means.fleet, self.means.transport, memory=ReadCache(places=self.places))
-        refuse_without_rights(survey.nodes)
-        survey = with_crash_loops(survey, self.means.transport)
-        survey = with_like_certificates(survey, self.means.transport, self.wanted.like)
-        with unless_held(self.means, survey):
-            fresh = run or new_run(survey)
-            situation = self.inputs(survey, fresh)
-            places = data_places(survey, situation.definitions)
-            if places != self.places and any(place != (DEFAULT_DATA, "") for place in places.values()):
-                self.places = places  # The survey read the default data directory, which these definitions do not use.
-                return self.look(run, token)
-            made = {name: definition for name, (definition, __) in situation.definitions.items()}
-            survey = with_definitions(survey, self.means.transport, made, self.wanted.like) if made else survey
-            return survey, self.plan(survey, situation, fresh, token)
-
-    def inputs(self, survey: Survey, run: str) -> RestoreInputs:
-        """Gather everything that the plan needs except the restore tools. Raises Refused, Undetermined."""
-        under_way = find_open_run(survey)
-        mine = under_way if under_way is not None and under_way.kind == KIND else None
-        states = self.states(survey, mine.run) if mine else {}
-        refuse_living_dead(survey, RecoverOptions(self.wanted.dead))
-        told = self.wanted.dead | self.remembered(survey, states, mine.dead if mine else ())
-        dead = resolved(survey, RecoverOptions(told)).dead
-        note = next((state.note for state in states.values() if state.note), None)
-        chosen = self.choose(survey, note, states, mine.run if mine else run)
-        diagnosis = diagnose(survey, RecoverOptions(dead))
-        situation = RestoreInputs(
-            chosen=chosen,
-            dead=dead,
-            states=states,
-            tools={},
-            neighbours=self.neighbours(survey),
-            seats=diagnosis.seats,
-            open_run=under_way,
-            replace_living=self.wanted.replace_living,
-            other_cluster=self.wanted.other_cluster,
-            bump=self.wanted.bump,
-            journaled_revision=journaled_revision(survey.fleet.cluster, mine.run if mine else run),
-            like_file=str(self.wanted.like) if self.wanted.like else None,
-        )
-        check_accounted(survey, situation)
-        return replace(situation, definitions=self.new_definitions(survey, diagnosis.seats, dead))
-
-    def plan(self, survey: Survey, situation: RestoreInputs, run: str, token: str) -> RestorePlan:
-        """Make the restore plan for a survey. Raises Refused, Undetermined."""
-        # If some hosts are ready, the others are left out.
-        if situation.definitions and all(cannot_run(survey.node(name)) for name in situation.definitions):
-            check_ready(survey, self.means.transport, situation.definitions, supplied=read_bundle(self.wanted.like))
-        self.check_rights(survey, situation)
-        situation = self.with_keys(survey, self.with_tools(survey, situation))
-        tool = f"fleetrecover {__version__}"
-        plan = r.make_restore_plan(survey, situation, run=run, token=token, started=now(), tool=tool)
-        if self.later_writes is None and self.file is not None:
-            self.later_writes = more_than_a_restore(
-                survey, self.means.transport, self.file.path, situation.chosen.index
-            )
-        return replace(plan, notes=(*(self.later_writes or ()), *plan.notes))
-
-    def with_keys(self, survey: Survey, situation: RestoreInputs) -> RestoreInputs:
-        """Add the API servers' encryption keys, if the snapshot has encrypted objects."""
-        if not situation.chosen.encrypted:
-            return situation
-
-        def look(host: Any) -> EncryptionKeys | None:
-            return NodeReader(host, self.means.transport).read(encryption_keys(runtime_of(survey.fleet, host).cli))
-
-        found = _good(look_at([node.host for node in survey.nodes if node.accessible], look))
-        state = self.file.attachments.rke_state if self.file and self.file.attachments else b""
-        return replace(
-            situation,
-            api_keys={host: keys for host, keys in found.items() if keys is not None},
-            zip_keys=frozenset(k for k in situation.chosen.encrypted if has_encryption_key(state, k.partition(":")[2])),
-            accept_missing_keys=self.wanted.accept_missing_keys,
-        )
-
-    def check_rights(self, survey: Survey, situation: RestoreInputs) -> None:
-        """Raise Refused if the snapshot has authentication enabled and we could not verify the restored cluster."""
-        if self.file is None or not self.file.content.auth:
-            return
-        definitions = own_definitions(survey) | {host: made for host, (made, __) in situation.definitions.items()}
-        users = etcd_users(survey.fleet, self.means.transport, definitions)
-        if problem := missing_rights(survey.fleet, self.file.content.admins, users):
-            message = _(
-                "the snapshot has etcd's authentication enabled, and {problem}; nothing was changed", problem=problem
-            )
-            raise Refused(message, hint=AUTH_ENABLED.advice)
-
-    def states(self, survey: Survey, run: str) -> dict[str, RestoreState]:
-        nodes = [node for node in survey.nodes if node.accessible]
-        by_name = {node.name: node for node in nodes}
-
-        def one(host: Any) -> RestoreState:
-            node = by_name[host.name]
-            return NodeReader(host, self.means.transport).read(restore_state(run_paths(node, run)))
-
-        return _good(look_at([node.host for node in nodes], one))
-
-    def remembered(self, survey: Survey, states: Mapping[str, RestoreState], told: tuple[str, ...]) -> frozenset[str]:
-        """Return the unreachable hosts that the open run declared dead, once that run has moved any data."""
-        if not any("original" in state.parts or state.adopted for state in states.values()):
-            return frozenset()
-        return frozenset(told) & {node.name for node in survey.nodes if not node.reachable}
-
-    def choose(
-        self, survey: Survey, note: Mapping[str, Any] | None, states: Mapping[str, RestoreState], run: str
-    ) -> ChosenSnapshot:
-        """Find, fetch and check the snapshot. A resumed restore uses the snapshot that it recorded."""
-        if self.chosen is not None:
-            return self.chosen
-        path, member = local_file(self.wanted.snapshot), named_member(survey, self.wanted.snapshot)
-        name = self.wanted.snapshot
-        members = MemberFetcher(survey, self.means.transport, self.directory, self.means.progress)
-        sent = None
-        at = self.wanted.at
-        if note is not None and at is not None and at.revision not in (0, note.get("revision")):
-            raise Refused(
-                _("the open run restores revision {revision}; nothing was changed", revision=note.get("revision")),
-                hint=_("give that revision to resume it, or run `fleetrecover undo --last` first"),
-            )
-        if note is not None and (at is not None or (path is None and note.get("snapshot") == name)):
-            # Prefer the copy already on the nodes: the workstation or host that had the original may be gone.
-            sent = members.sent(run, states, note)
-        if sent is not None:
-            self.file = sent
-        elif path is None and member is not None:
-            self.file = members.database(*member)
-        else:
-            name, self.file = self.from_stores(survey, note, self.directory)
-        if sent is None and at is not None:
-            self.file, self.later_writes = self.at_moment(survey, self.file, note), ()
-        content, values = self.file.content, read_content(self.file.path)
-        named = (
-            named_time(posixpath.basename(self.file.name)) if sent is None and member is None and at is None else None
-        )
-        taken = named.timestamp() if named else values.renewed
-        self.chosen = ChosenSnapshot(
-            name,
-            content.identity,
-            self.file.sha256,
-            self.file.size,
-            content.revision,
-            content.auth,
-            self.file.source,
-            content.members,
-            content.cluster_version,
-            content.index,
-            content.compact_revision,
-            taken=taken or (self.file.modified if at is None else 0) or None,
-            by_file_time=taken is None,
-            unchecked=content.state is SnapshotState.UNCHECKED,
-            encrypted=values.encrypted,
-        )
-        return self.chosen
-
-    def from_stores(self, survey: Survey, note: Mapping[str, Any] | None, directory: Path) -> tuple[str, Obtained]:
-        means, wanted = self.means, self.wanted
-        finder = SnapshotFinder(means.fleet, means.transport, means.events, means.progress, wanted.local, survey)
-        return finder.fetch(wanted.snapshot, directory, note)
-
-    def at_moment(self, survey: Survey, file: Obtained, note: Mapping[str, Any] | None) -> Obtained:
-        """Return the database of the moment that `--at` names. A time such as "20m ago" means what it did when the run began."""
-        assert self.wanted.at is not None
-        moment = Moment(int(note["revision"])) if note is not None and self.wanted.at.time else self.wanted.at
-        with history_reader(survey, self.means.transport, self.means.events, self.means.progress) as reader:
-            rewound, history = reader.rewind(file, moment)
-            told = history.dated(rewound.content.revision)
-            self.means.events.note(_("restoring {moment}, from {source}", moment=told, source=history.source))
-        return rewound
-
-    def neighbours(self, survey: Survey) -> dict[str, tuple[str, ...]]:
-        names = (s.ROLLING, *self.means.fleet.kubernetes.restart)
-        hosts = [node.host for node in survey.nodes if node.accessible]
-
-        def look(host: Any) -> Any:
-            return NodeReader(host, self.means.transport).read(runtime_of(survey.fleet, host).neighbours(names))
-
-        found = _good(look_at(hosts, look))
-        return {name: tuple(each.name for each in there) for name, there in found.items()}
-
-    def with_tools(self, survey: Survey, situation: RestoreInputs) -> RestoreInputs:
-        """Add each target's restore tool or why it has none, and a source for each target that lacks the image.
-
-        Raises Refused if no target has a tool: no node has the image, or the image cannot restore a snapshot.
-        """
-        targets = [n for n in survey.nodes if n.accessible and n.name not in situation.dead]
-        provided = provided_tools(survey, targets)
-        wanted = {node.name: self.image(survey, situation, node) for node in targets if node.name not in provided}
-
-        def look(host: Any) -> dict[str, str]:
-            reader = NodeReader(host, self.means.transport)
-            rt = runtime_of(survey.fleet, host)
-            found = {image: reader.read(rt.has_image(image)) for image in sorted(set(wanted.values()))}
-            return {image: identity for image, identity in found.items() if identity is not None}
-
-        there = _good(look_at([node.host for node in survey.nodes if node.accessible], look))
-        givers: dict[str, tuple[str, str]] = {}
-        lacking: dict[str, Refused] = {}
-        for name, image in wanted.items():
-            if image in there[name]:
-                continue
-            giver = next((other for other, images in there.items() if image in images), None)
-            if giver is None:
-                get = manual.pull_image(hand_of(survey.fleet, survey.node(name)), image)
-                lacking[name] = Refused.unchanged(
-                    _(
-                        "the snapshot cannot be restored on {name}: no node has the image {image}",
-                        name=name,
-                        image=image,
-                    ),
-                    hint=_(
-                        "`{on_host}`, then run the same command again",
-                        on_host=on_host(survey.fleet, survey.node(name).host, get),
-                    ),
-                )
-            else:
-                givers[name] = (giver, there[giver][image])
-        asked = {
-            name: (givers[name][0] if name in givers else name, image)
-            for name, image in wanted.items()
-            if name not in lacking
-        }
-        tools = dict(provided)
-        for name, tool in self.tools_in_images(survey, asked, there).items():
-            if isinstance(tool, RestoreTool):
-                tools[name] = tool
-            else:
-                details = formatted("{}: {}", name, tool)
-                lacking[name] = Refused.unchanged(
-                    _("the snapshot cannot be restored there: {details}", details=details)
-                )
-        if lacking and not tools:
-            raise next(iter(lacking.values()))
-        without_tool = {name: refusal.problem for name, refusal in lacking.items()}
-        return replace(situation, tools=tools, givers=givers, without_tool=without_tool)
-
-    def tools_in_images(
-        self, survey: Survey, asked: dict[str, tuple[str, str]], there: dict[str, dict[str, str]]
-    ) -> dict[str, RestoreTool | str]:
-        """Return each target's restore tool, or why it has none.
-
-        `asked` has its (host, image), and `there` each host's image ids.
-        """
-
-        def ask(host: Any) -> dict[str, RestoreTool | str]:
-            reader = NodeReader(host, self.means.transport)
-            found: dict[str, RestoreTool | str] = {}
-            for image in sorted({image for giver, image in asked.values() if giver == host.name}):
-                identity = there[host.name][image]
-                try:
-                    if identity not in self.known:
-                        self.known[identity] = reader.read(runtime_of(survey.fleet, host).restore_tool(image))
-                    found[image] = self.known[identity]
-                except FormatError as error:
-                    found[image] = error.message
-            return found
-
-        answers = _good(look_at([node.host for node in survey.nodes if node.accessible], ask))
-        return {name: answers[giver][image] for name, (giver, image) in asked.items()}
-
-    def image(self, survey: Survey, situation: RestoreInputs, node: NodeFacts) -> str:
-        if node.name in situation.definitions:
-            return situation.definitions[node.name][0].image
-        return next(own.image for each in (node, *survey.nodes) if (own := own_of(survey.fleet, each)) is not None)
-
-    def new_definitions(self, survey: Survey, seats: Sequence[ClusterMember], dead: frozenset[str]) -> dict[str, Made]:
-        """Return each target's definition if no node has an etcd to copy one from; otherwise nothing."""
-        targets = [node for node in survey.nodes if node.accessible and node.name not in dead]
-        if not targets or any(own_of(survey.fleet, node) is not None for node in survey.nodes):
-            return {}
-        if self.finder is None:
-            means, wanted = self.means, self.wanted
-            self.finder = DefinitionFinder(means.fleet, means.transport, means.events, wanted.like, wanted.image)
-        return self.finder.definitions(survey, seats, targets, lambda: self.attachments(survey))
-
-    def attachments(self, survey: Survey) -> Attachments:
-        """Return what is stored with the snapshot. The copy that a resumed restore takes from a node has none."""
-        if self.file is not None and self.file.attachments is not None:
-            return self.file.attachments
-        if named_member(survey, self.wanted.snapshot) is not None:
-            return Attachments()
-        try:
-            with scratch() as directory:
-                return self.from_stores(survey, None, directory)[1].attachments or Attachments()
-        except (InputError, Refused) as error:
-            return Attachments(problem=error.message)
-
-
-def _good(found: Mapping[str, Any]) -> dict[str, Any]:
-    """Return every host's value. Raises Undetermined if a node has failed since the survey, as its state is then unknown."""
-    for value in found.values():
-        if isinstance(value, RemoteError):
-            raise Undetermined(
-                _("{message}; nothing was changed", message=value.message), hint=_("run the same command again")
-            ) from value
-    return dict(found)
-
-
-# --- apply ---
-
-
-def _next(survey: Survey, plan: RestorePlan) -> str:
-    """Return what to do about the former members. RKE still lists those that the inventory does not."""
-    if plan.unable:
-        reasons = by_host({name: plan.left_out[name] for name in plan.unable})
-        advice = _("fix that, then run `fleetrecover recover`")
-        return _("Left out: {reasons} → {advice}.", reasons=reasons, advice=advice)
-    if is_rke(survey) and (plan.left_out or plan.dropped):
-        return rke_advice((*plan.left_out, *plan.dropped))
-    return reduced_cluster_advice(tuple(plan.left_out), len(survey.nodes)) if plan.left_out else ""
-
-
-@dataclass
-class _Run:
-    means: RestoreEnvironment
-    looker: _Looker
-    grip: RunHandle
-    outcomes: list[StepResult] = field(default_factory=list)
-    failures: dict[str, FleetRecoverError] = field(default_factory=dict)
-
-    def applier(self, survey: Survey) -> Driver:
-        file = self.looker.file.path if self.looker.file is not None else None
-        auth = self.looker.file is not None and self.looker.file.content.auth
-        send = partial(send_snapshot, file=file, progress=self.means.progress)
-        return Driver(
-            survey,
-            self.means.transport,
-            self.grip.token,
-            self.grip.journal,
-            self.means.events,
-            self.means.sleep,
-            self.means.clock,
-            self.outcomes,
-            handlers={**RESTORE, s.SendSnapshot: send, s.TrialBoot: partial(trial_boot, auth=auth)},
-            refusals={**REFUSALS, **commands.REFUSALS},
-        )
-
-    def work(self, survey: Survey, plan: RestorePlan) -> RestoreReport:
-        begun = self.means.clock()
-        held = plan.stage(HOLD)
-        if held is not None:
-            survey, plan = self.after_hold(self.applier(survey), held, plan)
-        applier = self.applier(survey)
-        self.apply(applier, plan, held)
-        self.means.events.note(_("verifying the cluster"))
-        trial = self.trial(survey, plan)
-        seen, judgement = self.verify(plan, trial)
-        whole = self.means.clock()
-        closed = judgement.ok and not self.failures
-        if closed and plan.closing is not None:
-            applier.stage(plan.closing)
-        writable = applier.moments.get("writable")
-        in_time = await_servers(seen, self.means.transport, self.means.sleep, self.means.clock)
-        return RestoreReport(
-            run=plan.run,
-            outcome="restored" if closed else "partial" if judgement.ok else "check-failed",
-            plan=plan,
-            trial=trial,
-            judgement=judgement,
-            seconds_to_writable=None if writable is None else round(writable - begun, 1),
-            seconds_to_whole=round(whole - begun, 1),
-            outcomes=tuple(self.outcomes),
-            failures=dict(self.failures),
-            kubernetes=judge_kubernetes(seen, query_control_plane(seen, self.means.transport), just_recovered=in_time),
-            next=_next(seen, plan),
-        )
-
-    def after_hold(self, applier: Driver, held: s.Stage, plan: RestorePlan) -> tuple[Survey, RestorePlan]:
-        """Block the units and survey again. No unit can recreate a container from here on, so container ids are stable."""
-        try:
-            applier.stage(held)
-            survey, fresh = self.looker.look(plan.run, plan.token)
-            if fresh.targets != plan.targets or fresh.stage(HOLD) is not None:
-                raise StoppedPartWay(
-                    _("the plan changed after the units were blocked; nothing was stopped or moved"),
-                    hint=_("run the same command again"),
-                )
-        except Exception:
-            let_go(applier, held)
-            raise
-        return survey, fresh
-
-    def apply(self, applier: Driver, plan: RestorePlan, held: s.Stage | None) -> None:
-        """Run the stages. If one fails before anything was stopped, unblock the units that `held` blocked."""
-        try:
-            for stage in plan.stages:
-                if any(isinstance(step, (s.StopNeighbours, s.StopUnit, *TOUCHING)) for step in stage.steps):
-                    held = None
-                self.failures.update(applier.stage(stage))
-        except Exception:
-            if held is not None:
-                let_go(applier, held)
-            raise
-
-    def trial(self, survey: Survey, plan: RestorePlan) -> Proof | None:
-        """Read the trial boot's proof from whichever node recorded it."""
-        for node in survey.nodes:
-            if not node.accessible:
-                continue
-            reader = NodeReader(node.host, self.means.transport)
-            try:
-                state = reader.read(restore_state(run_paths(node, plan.run)))
-            except (FormatError, RemoteError):
-                continue  # the node has failed since; the final check reports it
-            if state.trial is not None:
-                return probes.parse_proof(json.dumps(state.trial))
-        return None
-
-    def verify(self, plan: RestorePlan, trial: Proof | None) -> tuple[Survey, Verification]:
-        """Verify the cluster, and retry a few times while it is still settling."""
-
-        def wanted(seen: Survey) -> Expectation:
-            return expectation(seen, tuple(plan.targets), dict(plan.left_out), trial)
-
-        for attempt in range(limits.VERIFY_LOOKS):
-            seen, judgement = verify(self.means.fleet, self.means.transport, wanted)
-            if judgement.ok or attempt == limits.VERIFY_LOOKS - 1:
-                return seen, judgement
-            self.means.sleep(limits.VERIFY_PAUSE)
-        raise AssertionError("unreachable")
 
 
 __all__ = ["RestoreEnvironment", "RestoreOptions", "RestoreReport", "preview", "restore"]

@@ -8,7 +8,7 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.errors import StoppedPartWay
-from fleetrecover.flows import restore as flow
+from fleetrecover.flows.restore_run import RestoreRun
 from fleetrecover.planning.restore_inputs import RestorePlan
 from fleetrecover.planning.units import HOLD
 from tests.planning.builders import RECREATING_UNIT, restore_fleet_with_units
@@ -43,7 +43,7 @@ class Looker:
 
 
 def working(then: RestorePlan) -> Any:
-    return flow._Run(means=None, looker=Looker(then), grip=None)  # type: ignore[arg-type]
+    return RestoreRun(means=None, planner=Looker(then), grip=None)  # type: ignore[arg-type]
 
 
 def held_and_then() -> tuple[RestorePlan, s.Stage, RestorePlan]:

@@ -16,7 +16,7 @@ from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
 from fleetrecover.errors import FleetRecoverError, InputError, Refused, Undetermined
 from fleetrecover.facts import EtcdStatus, Problem
-from fleetrecover.flows.restore import RestoreEnvironment, RestoreOptions, _Looker
+from fleetrecover.flows.restore_planner import RestoreEnvironment, RestoreOptions, RestorePlanner
 from tests.fakes import surveys
 from tests.fakes.local import LocalTransport
 from tests.fakes.restore import NEIGHBOURS, broken
@@ -39,7 +39,7 @@ def test_a_restore_is_resumed_from_the_runs_copy_if_the_snapshot_file_is_gone(tm
     means = RestoreEnvironment(fleet, LocalTransport(), SimpleNamespace(note=lambda _: None), lambda *_: None)
     note: dict[str, Any] = {"snapshot": "/root/before.db", "identity": content[-32:].hex(), "size": len(content)}
     states = {"etcd1": RestoreState(note, frozenset({"snapshot.db", "original", "adopted"}))}
-    looker = _Looker(means, RestoreOptions("/root/before.db"), tmp_path)
+    looker = RestorePlanner(means, RestoreOptions("/root/before.db"), tmp_path)
     try:
         found = looker.choose(replace(seen, fleet=fleet), note, states, run)
     except InputError as error:

@@ -19,7 +19,7 @@ import fleetrecover.flows.check
 import fleetrecover.flows.losses
 import fleetrecover.flows.observe
 import fleetrecover.flows.recover_run
-import fleetrecover.flows.restore
+import fleetrecover.flows.restore_planner
 import fleetrecover.flows.salvage
 import fleetrecover.flows.undo
 import fleetrecover.inventory.loader
@@ -133,7 +133,7 @@ def _exchanged(situation: Situation) -> Iterator[tuple[Any, str, Any]]:
 
     observe = fleetrecover.flows.observe
     settled = observe.settled_survey
-    recover, undo, restore = fleetrecover.flows.recover_run, fleetrecover.flows.undo, fleetrecover.flows.restore
+    recover, undo, restore = fleetrecover.flows.recover_run, fleetrecover.flows.undo, fleetrecover.flows.restore_planner
     for module in (observe, recover, undo, restore, fleetrecover.survey.verify, fleetrecover.survey.collect):
         yield module, "take_survey", survey
     for module in (observe, fleetrecover.flows.salvage, fleetrecover.flows.losses, fleetrecover.survey.verify):
@@ -148,11 +148,11 @@ def _exchanged(situation: Situation) -> Iterator[tuple[Any, str, Any]]:
     yield fleetrecover.flows.losses, "_compare", _compared
     yield undo, "NodeReader", type("States", (_States,), {"situation": situation})
     yield secrets, "token_hex", lambda _n=8: "70ce"
-    yield restore._Looker, "states", lambda *_: dict(situation.states)
-    yield restore._Looker, "choose", lambda *_: situation.chosen
-    yield restore._Looker, "neighbours", lambda *_: dict(situation.neighbours)
+    yield restore.RestorePlanner, "states", lambda *_: dict(situation.states)
+    yield restore.RestorePlanner, "choose", lambda *_: situation.chosen
+    yield restore.RestorePlanner, "neighbours", lambda *_: dict(situation.neighbours)
     yield (
-        restore._Looker,
+        restore.RestorePlanner,
         "with_tools",
         lambda _s, found, inputs: replace(
             inputs, tools={node.name: RestoreTool("etcdctl", False) for node in found.nodes if node.accessible}
