@@ -23,21 +23,28 @@ def etcd_settings(document: Any, source: str) -> RkeEtcd | None:
 def etcd_certificates(document: Any, source: str) -> dict[str, bytes]:
     """Return etcd's certificates and keys, and the CA's certificate, by file name. Raises FormatError.
 
-    They are those that RKE has deployed, or else those that it was about to: a restore begins by emptying `currentState`.
+    Each is the one that RKE has deployed, or else the one that it was about to: a restore begins by emptying
+    `currentState`, and a host whose `rke up` failed is only in `desiredState`.
     """
 
     def read() -> dict[str, bytes]:
-        states = [document.get(name) or {} for name in ("currentState", "desiredState")]
-        bundle: Mapping[str, Any] = next(filter(None, (state.get("certificatesBundle") for state in states)), {})
-        files = {}
-        for name, entry in bundle.items():
-            if name == "kube-ca" or name.startswith("kube-etcd-"):
-                files[f"{name}.pem"] = entry.get("certificatePEM") or ""
-            if name.startswith("kube-etcd-"):
-                files[f"{name}-key.pem"] = entry.get("keyPEM") or ""
-        return {name: text.encode() for name, text in files.items() if "-----BEGIN " in text}
+        current = _certificate_files(document.get("currentState") or {})
+        desired = _certificate_files(document.get("desiredState") or {})
+        if "kube-ca.pem" in current and current["kube-ca.pem"] != desired.get("kube-ca.pem"):
+            return current  # the members would reject a certificate from a CA that is not deployed yet
+        return desired | current
 
     return understood(source, read) if isinstance(document, Mapping) else {}
+
+
+def _certificate_files(state: Mapping[str, Any]) -> dict[str, bytes]:
+    files = {}
+    for name, entry in (state.get("certificatesBundle") or {}).items():
+        if name == "kube-ca" or name.startswith("kube-etcd-"):
+            files[f"{name}.pem"] = entry.get("certificatePEM") or ""
+        if name.startswith("kube-etcd-"):
+            files[f"{name}-key.pem"] = entry.get("keyPEM") or ""
+    return {name: text.encode() for name, text in files.items() if "-----BEGIN " in text}
 
 
 def has_encryption_key(state: bytes, name: str) -> bool:
