@@ -94,12 +94,7 @@ def classify(key: bytes, effect: Effect) -> tuple[ObjectGroup, str] | None:
         kind = f"{kind}/{second}" if kind == "services" else f"{second}.{kind}"
     kind = _KINDS.get(kind, kind)
     namespace, name = (rest[0], "/".join(rest[1:])) if len(rest) > 1 else ("", "".join(rest))
-    # Every kubelet rewrites its node's status every few minutes.
-    if (
-        kind in _HEARTBEAT_KINDS
-        or (kind, namespace, name) in _HEARTBEATS
-        or (kind, effect) == ("nodes", Effect.REVERTED)
-    ):
+    if kind in _HEARTBEAT_KINDS or (kind, namespace, name) in _HEARTBEATS:
         return None
     return ObjectGroup(effect, "", namespace, kind), name
 

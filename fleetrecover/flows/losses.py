@@ -139,11 +139,14 @@ def _losses_of_differing(survey: Survey, transport: Transport) -> Losses | None:
     source, target = ", ".join(node.name for node in replaced), kept.node.name
     effects: dict[bytes, Effect] = {}
     older = set()
+    statuses = set()
     try:
         for node in _distinct(replaced, survey.hashes):
             for key, how in differences(RunningMember(survey, transport, node), kept, survey.hashes.revision):
                 if how is Difference.OLDER:
                     older.add(key)
+                elif how is Difference.NODE_STATUS:
+                    statuses.add(key)
                 elif how in _EFFECTS and effects.get(key) in (None, Effect.RESTORED):
                     effects[key] = _EFFECTS[how]
     except FleetRecoverError as error:
@@ -155,7 +158,8 @@ def _losses_of_differing(survey: Survey, transport: Transport) -> Losses | None:
         count=len(older),
         source=source,
     )
-    return replace(summarize(source, target, effects.items()), notes=(note,) if older else ())
+    found = summarize(source, target, effects.items())
+    return replace(found, heartbeats=found.heartbeats + len(statuses), notes=(note,) if older else ())
 
 
 def _distinct(nodes: Iterable[NodeFacts], hashes: Hashes) -> list[NodeFacts]:

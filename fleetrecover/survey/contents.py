@@ -13,6 +13,7 @@ from contextlib import closing
 from enum import Enum, auto
 
 from fleetrecover import bounds
+from fleetrecover.cluster import objects
 from fleetrecover.cluster.losses import Effect, classify
 from fleetrecover.commands.history import StoredKey, batches
 from fleetrecover.errors import FleetRecoverError, FormatError
@@ -42,6 +43,8 @@ class Difference(Enum):
     """The member has missed the key's creation, or it alone has deleted the key."""
     HIGHER_REVISION = auto()
     """The same write under a higher revision: the member had applied more writes by then."""
+    NODE_STATUS = auto()
+    """A Node that differs only in its status, which its kubelet writes again within minutes."""
 
 
 def differences(member: RunningMember, other: RunningMember, revision: int = 0) -> Iterator[tuple[bytes, Difference]]:
@@ -99,7 +102,15 @@ def _confirmed(
         return
     for key in keys:
         if how := _difference(own.get(key), theirs.get(key)):
-            yield key, how
+            is_heartbeat = key in own and key in theirs and _is_node_status(key, own[key].value, theirs[key].value)
+            yield key, Difference.NODE_STATUS if is_heartbeat else how
+
+
+def _is_node_status(key: bytes, one: bytes, other: bytes) -> bool:
+    """Return whether two values of a Node are known to differ only in status. It also holds a cordon, taints and labels."""
+    if objects.kind_of(key) != "nodes" or one == other or objects.metadata(one) != objects.metadata(other):
+        return False
+    return objects.content_digest(key, one) == objects.content_digest(key, other)
 
 
 def _difference(own: StoredKey | None, theirs: StoredKey | None) -> Difference | None:
@@ -125,7 +136,7 @@ def compare_keys(member: RunningMember, other: RunningMember, revision: int) -> 
         for key, how in differences(member, other, revision):
             if how is Difference.HIGHER_REVISION:
                 ahead = True
-            elif classify(key, Effect.REVERTED) is not None:
+            elif how is not Difference.NODE_STATUS and classify(key, Effect.REVERTED) is not None:
                 differing += 1
                 if how in (Difference.ONLY_THERE, Difference.NEWER):
                     own += 1

@@ -32,7 +32,6 @@ def test_a_key_is_named_as_kubectl_names_it(key, expected):
         b"/registry/leases/kube-node-lease/node1",
         b"/registry/events/shop/web.1",
         b"/registry/masterleases/10.0.0.1",
-        b"/registry/minions/node1",
         b"/registry/services/endpoints/kube-system/kube-scheduler",
     ],
 )

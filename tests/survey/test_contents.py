@@ -19,6 +19,7 @@ from fleetrecover.planning.conclusion import conclude
 from fleetrecover.report.data_loss import data_loss
 from fleetrecover.survey.contents import compare_keys
 from fleetrecover.survey.live import RunningMember
+from tests.fakes import history
 from tests.survey.test_verify import seen
 
 SAME = dict.fromkeys(("n1", "n2", "n3"), 41)
@@ -66,6 +67,23 @@ def test_a_write_in_flight_is_not_the_members_own():
 def test_heartbeats_are_not_a_members_own_writes():
     lease = {b"/registry/leases/kube-node-lease/n3": (b"a", 1, 9)}
     assert compare_keys(Member(lease), Member({}), 41) == KeyComparison()
+
+
+@pytest.mark.parametrize(
+    ("own", "lost"),
+    [
+        pytest.param(history.stored("n", status=b"later"), 0, id="status"),
+        pytest.param(history.stored("n", spec=b"cordoned"), 1, id="cordon"),
+        pytest.param(history.stored("n", labels={"zone": "a"}), 1, id="label"),
+        pytest.param(history.stored("another"), 1, id="registered again"),
+        pytest.param(b"k8s:enc:aescbc:v1:one:", 1, id="encrypted"),
+    ],
+)
+def test_a_node_is_a_heartbeat_only_if_nothing_but_its_status_differs(own, lost):
+    key = b"/registry/minions/worker"
+    member = Member({key: (own, 2, 12)})
+    assert compare_keys(member, Member({key: (history.stored("n"), 1, 9)}), 41) == KeyComparison(lost, lost)
+    assert compare_keys(member, Member({}), 41) == KeyComparison(1, 1)
 
 
 def test_a_member_that_cannot_be_listed_may_have_more():
