@@ -4,6 +4,8 @@ manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.ya
 manifests=${manifests:-/etc/kubernetes/manifests}
 manifest=${manifests%/}/$FR_NAME.yaml
 aside=${manifests%/}.paused-$FR_NAME.yaml
+boot_unit=/etc/systemd/system/fleetrecover-resume.service
+boot_link=/etc/systemd/system/kubelet.service.wants/fleetrecover-resume.service
 is_running() { [ -n "$(host_process kube-controller)" ]; }
 is_stopped() { ! is_running; }
 supervisor() {
@@ -22,6 +24,18 @@ await() {
     sleep 0.2 2>/dev/null || sleep 1
   done
 }
+# A container or unit starts again at boot, but a manifest stays aside, and the timer does not survive.
+# So the kubelet pulls in a unit that runs the script $1. systemd reads it at boot, and needs no reload now.
+resume_at_boot() (
+  umask 022
+  printf '%s' "$1" >"$FR_MARK.boot"
+  printf '%s\n' '[Unit]' "Description=End the pause of $FR_NAME" DefaultDependencies=no After=kubelet.service \
+    "ConditionPathExists=$FR_MARK.boot" '[Service]' "ExecStart=/bin/sh $FR_MARK.boot" >"$boot_unit"
+  mkdir -p "${boot_link%/*}"
+  ln -sf "$boot_unit" "$boot_link"
+  for path in "$FR_MARK.boot" "${FR_MARK%/*}" "$boot_unit" "${boot_link%/*}" "${boot_unit%/*}"; do flush "$path"; done
+)
+# $1 is the command that pauses, and $2 the script that ends the pause after a reboot.
 pause() {
   by=$(supervisor)
   if [ -z "$by" ]; then await is_stopped stop; return; fi
@@ -31,7 +45,10 @@ pause() {
   mv "$FR_MARK.new" "$FR_MARK"
   flush "${FR_MARK%/*}"
   case $by in
-    kubelet) [ ! -f "$manifest" ] || mv "$manifest" "$aside" ;;
+    kubelet)
+      resume_at_boot "$2"
+      [ ! -f "$manifest" ] || mv "$manifest" "$aside"
+      ;;
     systemctl | docker | podman) "$by" stop "$FR_NAME" >/dev/null ;;
   esac
   await is_stopped stop
@@ -48,7 +65,8 @@ resume() {
     systemctl | docker | podman) "$by" start "$FR_NAME" >/dev/null ;;
   esac
   await is_running start || return 1
-  rm -f "$FR_MARK"
+  rm -f "$boot_link" "$boot_unit" "$FR_MARK.boot" "$FR_MARK"
+  [ "$by" != kubelet ] || rmdir "${boot_link%/*}" 2>/dev/null || true
 }
 # The timer of the run with the token $1 is the directory $FR_MARK.timer.$1. Whoever removes or renames it first has won:
 # a later run cancels the timer that way, and the timer itself begins to end the pause that way.
@@ -58,6 +76,15 @@ cancel_timers() {
   rm -rf "$FR_MARK".timer.*
   await is_not_ending start || rm -rf "$ending"
 }
+end_pause() {
+  until is_not_ending || resume; do sleep 1; done
+  rm -rf "$ending"
+}
+after_boot() {
+  mkdir -p "$ending"
+  rm -rf "$FR_MARK".timer.*
+  end_pause
+}
 # $2 is the run's lock, whose heartbeat counts as contact. $3 is the number of seconds without any that end the pause.
 run_timer() {
   timer=$FR_MARK.timer.$1 seen=nothing
@@ -66,10 +93,7 @@ run_timer() {
     read -r now _ </proc/uptime
     now=${now%%.*}
     if [ "$contact" != "$seen" ]; then seen=$contact since=$now; fi
-    if [ $((now - since)) -ge "$3" ] && mv "$timer" "$ending"; then
-      until is_not_ending || resume; do sleep 1; done
-      rm -rf "$ending"
-    fi
+    if [ $((now - since)) -ge "$3" ] && mv "$timer" "$ending"; then end_pause; fi
     sleep 1
   done
 }
