@@ -1,7 +1,7 @@
 """Pause Kubernetes' controller managers, so that none acts on a part of the objects that come back.
 
 They are stopped, not frozen: the garbage collector remembers deleted owners, and would delete their dependents again.
-Each host ends its pause by itself when it loses contact, so the writes go on only while every host confirms the pause.
+Each host ends its pause by itself when it loses contact or reboots, so the writes go on only while every host confirms it.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ from fleetrecover.commands import kubernetes as commands
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.kubernetes import MANAGER, ControllerManager
 from fleetrecover.errors import RemoteError, StoppedPartWay
+from fleetrecover.etcd.history import KeyHistory
 from fleetrecover.language import _, joined
 from fleetrecover.model import Result
 from fleetrecover.remote import fan_out, look_at
@@ -48,8 +49,11 @@ class Controllers:
         return bool(self.hosts or self.obstacle)
 
 
-def find_controllers(member: RunningMember) -> Controllers:
-    """Query the hosts for their controller managers, and the member for the number of control planes."""
+def find_controllers(member: RunningMember, *, history: KeyHistory | None = None, moment: int = 0) -> Controllers:
+    """Query the hosts for their controller managers, and the member for the number of control planes.
+
+    The accident may have deleted the control planes' keys too. Those that the `history` has at `moment` then count.
+    """
     survey = member.survey
     hosts = [node.host for node in survey.nodes if node.accessible]
     found = look_at(hosts, lambda host: NodeReader(host, member.transport).read(commands.controller_manager()))
@@ -57,7 +61,10 @@ def find_controllers(member: RunningMember) -> Controllers:
     pausable = tuple(name for name, each in managers.items() if each.pausable)
     left_paused = tuple(name for name, each in managers.items() if each.paused)
     unknown = [name for name, each in managers.items() if each.running and not each.pausable]
-    addresses = [key.removeprefix(_API_SERVERS).decode(errors="replace") for key in member.keys_under(_API_SERVERS)]
+    servers = list(member.keys_under(_API_SERVERS))
+    if not servers and history is not None:
+        servers = [write.key for write in history.under(_API_SERVERS, moment)]
+    addresses = [key.removeprefix(_API_SERVERS).decode(errors="replace") for key in servers]
     control_planes = len(addresses)
     reached = [name for name in managers if name in pausable or survey.node(name).api_server]
 
@@ -142,7 +149,8 @@ class _Pause:
             raise StoppedPartWay(
                 _("kube-controller-manager may still be paused: {reasons}", reasons=joined("; ", failures)),
                 hint=_(
-                    "a host starts it by itself within two minutes of losing contact. `{undelete}` finishes the run",
+                    "a host starts it by itself within two minutes of losing contact, or at its next boot. "
+                    "`{undelete}` finishes the run",
                     undelete=self.command,
                 ),
             )

@@ -56,6 +56,11 @@ class Deletion:
         """Return whether it took that namespace, or anything in it."""
         return any(objects.namespace_of(key) == namespace for key in self.keys)
 
+    def took(self, history: KeyHistory, version: KeyWrite) -> bool:
+        """Return whether it took this object, and not an earlier or later one of its name."""
+        then = history.get(version.key, self.before) if version.key in self.keys else None
+        return then is not None and then.created == version.created
+
 
 @dataclass(frozen=True)
 class Scope:
@@ -112,7 +117,11 @@ def deletions_in(history: KeyHistory, clock: RevisionClock, scope: Scope) -> lis
 
 def _groups(clock: RevisionClock, found: Sequence[Removal], series: Mapping[Removal, str]) -> list[list[Removal]]:
     """Join the removals that were asked for in one burst, and add to them those that they caused."""
-    groups: dict[int, list[Removal]] = {}  # by the revision at which they began, so a transaction is never split
+    groups: list[list[Removal]] = []
+    group_at: dict[int, list[Removal]] = {}  # by revision, so that a transaction is never split
+    last_created: dict[int, int] = {}  # by revision, when the newest of its keys was created
+    for removal in found:
+        last_created[removal.began] = max(removal.last.created, last_created.get(removal.began, 0))
     group_of: dict[Removal, list[Removal]] = {}
     bursts: dict[str, list[Removal]] = {}  # by place, the last removal of each burst that may go on
     for removal in found:
@@ -122,17 +131,22 @@ def _groups(clock: RevisionClock, found: Sequence[Removal], series: Mapping[Remo
             place = series.get(removal) or _place(removal.key, clock)  # routine work joins no other burst
             going = [each for each in bursts.get(place, ()) if _is_close(clock, each.began, removal.began)]
             # A key that was created during a burst is no part of it: the moment before that burst does not have it.
-            fitting = [each for each in going if removal.last.created < group_of[each][0].began]
-            if fitting:
+            fitting = [each for each in going if last_created[removal.began] < group_of[each][0].began]
+            if removal.began in group_at:
+                group = group_at[removal.began]
+                going = [each for each in going if group_of[each] is not group]
+            elif fitting:
                 oldest = min(fitting, key=lambda each: group_of[each][0].began)
                 group = group_of[oldest]
                 going.remove(oldest)
             else:
-                group = groups.setdefault(removal.began, [])
+                group = []
+                groups.append(group)
+            group_at[removal.began] = group
             bursts[place] = [*going[-_OPEN_BURSTS:], removal]
         group.append(removal)
         group_of[removal] = group
-    return list(groups.values())
+    return groups
 
 
 def _place(key: bytes, clock: RevisionClock) -> str:

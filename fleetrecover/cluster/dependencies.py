@@ -70,7 +70,7 @@ def _used_by(history: KeyHistory, write: KeyWrite, moment: int) -> Iterator[KeyW
     if key.startswith(VOLUMES):
         yield last_version(history, objects.claim_key(value), objects.claim_uid(value))
     elif key.startswith(CLAIMS):
-        yield _surviving_volume(history, VOLUMES + objects.volume_of(value).encode())
+        yield surviving_volume(history, VOLUMES + objects.volume_of(value).encode())
     # An old ReplicaSet names ConfigMaps that were pruned since. A controller's own template is the one that counts.
     elif not (objects.kind_of(key) == "replicasets" and objects.is_derived(key, value)):
         if objects.has_finished(key, value):
@@ -79,7 +79,7 @@ def _used_by(history: KeyHistory, write: KeyWrite, moment: int) -> Iterator[KeyW
             yield last_version(history, other, objects.metadata_or_empty(history.value_at(other, moment)).uid)
 
 
-def _surviving_volume(history: KeyHistory, key: bytes) -> KeyWrite | None:
+def surviving_volume(history: KeyHistory, key: bytes) -> KeyWrite | None:
     """Return a volume's last version, unless its data went with it."""
     final = next((each for each in history.versions(key) if not each.deleted), None)
     if final is None or not objects.is_readable(history.value(final)) or objects.loses_its_data(history.value(final)):

@@ -34,6 +34,7 @@ WORKLOADS = ("statefulsets", "deployments", "daemonsets", "cronjobs", "jobs", "r
 DERIVED = ("replicasets", "controllerrevisions", "pods", "endpointslices", "endpoints")
 """Kinds that Kubernetes makes from workloads and services."""
 _API_SERVICES = b"/registry/apiregistration.k8s.io/apiservices/"
+_AUTOMANAGED = "kube-aggregator.kubernetes.io/automanaged"
 _OWN_SERVICE = SERVICES + b"default/kubernetes"
 _MAGIC = b"k8s\0"
 _SHORT_NAMES = {
@@ -265,10 +266,15 @@ def content_digest(key: bytes, value: bytes) -> bytes:
 
 
 def is_automanaged(key: bytes, value: bytes) -> bool:
-    """Return whether the API server itself creates this object: its own Service, or a definition's APIService."""
+    """Return whether the API server itself creates this object: its own Service, or the APIService of a local group."""
     if key.startswith(_API_SERVICES):
-        return "kube-aggregator.kubernetes.io/automanaged" in labels_and_annotations(value)
+        return _AUTOMANAGED in labels_and_annotations(value)
     return key == _OWN_SERVICE
+
+
+def is_made_only_at_start(value: bytes) -> bool:
+    """Return whether this is the APIService of a built-in group. A running API server neither creates nor deletes it."""
+    return labels_and_annotations(value).get(_AUTOMANAGED) == "onstart"
 
 
 def is_derived(key: bytes, value: bytes) -> bool:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections import Counter
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import chain, islice
 
@@ -94,13 +95,16 @@ def removals(history: KeyHistory, clock: RevisionClock) -> list[Removal]:
     # One more than `undelete` takes, so that it refuses a deletion that is cut short here.
     found = list(islice(_finished(history, clock), bounds.DELETED_KEYS + 1))
     found += still_terminating(history)
-    found.sort(key=lambda each: each.began)
+    found.sort(key=lambda each: (each.began, each.last.created))
+    direct = _deleted_directly(found)
     causes = _Causes(history)
     for removal in found:
-        removal.cause = causes.of(removal)
+        removal.cause = causes.simultaneous_owner(removal) if removal in direct else causes.of(removal)
         causes.add(removal)  # afterwards, so that causes cannot form a cycle
     routine: set[Removal] = set()
     for removal in found:
+        if removal in direct:
+            continue
         if removal.cause is None:
             if _has_ended(history, removal) or _was_replaced(history, removal):
                 routine.add(removal)
@@ -110,6 +114,17 @@ def removals(history: KeyHistory, clock: RevisionClock) -> list[Removal]:
             else:
                 routine.add(removal)
     return [each for each in found if each not in routine]
+
+
+def _deleted_directly(found: Sequence[Removal]) -> set[Removal]:
+    """Return the removals that share a revision, as after `etcdctl del --prefix`.
+
+    Kubernetes deletes one key per revision, so these are neither its routine work nor the result of an earlier removal.
+    """
+    sudden = [each for each in found if each.began == each.ended]
+    counts = Counter(each.ended for each in sudden)
+    # The API server makes a Service's IPAddress by itself, and deletes one that it sees before the Service.
+    return {each for each in sudden if counts[each.ended] > 1 and objects.kind_of(each.key) != "ipaddresses"}
 
 
 def _finished(history: KeyHistory, clock: RevisionClock) -> Iterator[Removal]:
@@ -181,6 +196,10 @@ class _Causes:
     def of(self, removal: Removal) -> Removal | None:
         value = self.history.value(removal.last)
         return self._owner(removal, value) or self._container(removal, value)
+
+    def simultaneous_owner(self, removal: Removal) -> Removal | None:
+        owner = self._owner(removal, self.history.value(removal.last))
+        return owner if owner is not None and owner.began == removal.began else None
 
     def _owner(self, removal: Removal, value: bytes) -> Removal | None:
         """Return the removal of the owner, service or claim that this object followed."""

@@ -37,8 +37,15 @@ from fleetrecover.flows.session import (
     new_run,
     unless_held,
 )
-from fleetrecover.flows.undelete_selection import FROM_A_SNAPSHOT, Selection, UndeleteOptions, has_lost_keys, select
-from fleetrecover.language import _, counted, joined
+from fleetrecover.flows.undelete_selection import (
+    FROM_A_SNAPSHOT,
+    Selection,
+    UndeleteOptions,
+    has_lost_keys,
+    select,
+    with_rest_of_rows,
+)
+from fleetrecover.language import _, counted, formatted, joined
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning.undelete import UndeletePlan, key_name, plan_undelete, refuse_terminating
 from fleetrecover.remote import look_at
@@ -112,7 +119,9 @@ def undelete(means: UndeleteEnvironment, options: UndeleteOptions) -> UndeleteRe
             if error.hint is FROM_A_SNAPSHOT and history.unpaired:
                 error.hint = _snapshot_hint(means, reader, list(history.unpaired), options, member)
             raise
-        return carry_out(_Undelete(means, options, survey, history, selection, find_controllers(member)), means)
+        moment = max(revision for __, revision in selection.parts)
+        controllers = find_controllers(member, history=history.keys, moment=moment)
+        return carry_out(_Undelete(means, options, survey, history, selection, controllers), means)
 
 
 def _survey(means: UndeleteEnvironment) -> Survey:
@@ -230,6 +239,7 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
             without_dependencies=self.options.without_dependencies,
             command=self.options.command(revision),
         )
+        plan = with_rest_of_rows(plan, self.history, self.options, self.selection, member)
         if self.options.dry_run:
             return NothingToDo(self.report(plan, "dry-run"))
         if not plan.writes and not self.controllers.left_paused:
@@ -302,6 +312,8 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
         # The error takes the place of the result's screen.
         if others := [key_name(each.earlier.key) for each in result.plan.conflicts]:
             failures.append(_("made again or overwritten: {names}", names=", ".join(others)))
+        for obstacle, keys in result.plan.missing.items():
+            failures.append(formatted("{}: {}", ", ".join(map(key_name, keys)), obstacle.reason))
         for key, revision in result.replaced.items():
             failures.append(_("the replaced {name} is at revision {revision}", name=key_name(key), revision=revision))
         if result.vanished:

@@ -1,21 +1,24 @@
-"""Turn the options of `undelete` into keys and revisions of a history."""
+"""Turn the options of `undelete` into keys and revisions of a history, and find what that selection misses."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
 from fleetrecover.cluster import objects
 from fleetrecover.cluster.deletions import Deletion
+from fleetrecover.cluster.dependencies import last_version
 from fleetrecover.cluster.object_lookup import find_object, versions_of
 from fleetrecover.cluster.objects import NAMESPACES, ObjectName, name_of
+from fleetrecover.commands.history import batches
 from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import Refused
-from fleetrecover.etcd.history import KeyHistory
+from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.flows.history import OpenHistory
 from fleetrecover.language import _
-from fleetrecover.planning.undelete import Wanted, last_deletion, refuse_terminating
-from fleetrecover.planning.undelete_rules import RunningCluster
+from fleetrecover.planning.history_listing import to_include
+from fleetrecover.planning.undelete import UndeletePlan, Wanted, last_deletion, refuse_terminating
+from fleetrecover.planning.undelete_rules import Obstacle, RunningCluster
 from fleetrecover.util.moments import Moment
 
 FROM_A_SNAPSHOT = _("`fleetrecover snapshot list` shows the snapshots; --from takes the objects from one of them")
@@ -98,6 +101,63 @@ def select(history: OpenHistory, options: UndeleteOptions, cluster: RunningClust
             raise Refused(problem, hint=_LISTS)
         parts += matching
     return Selection(parts, [_included(history, name) for name in options.include])
+
+
+def with_rest_of_rows(
+    plan: UndeletePlan, history: OpenHistory, options: UndeleteOptions, selection: Selection, cluster: RunningCluster
+) -> UndeletePlan:
+    """List as left out what went in the same rows as the selection, matches the request, and stays missing.
+
+    A moment can lie inside a row: `kubectl delete -f DIR` deletes some objects before their Namespace.
+    """
+    if options.deletions:  # a row is selected as of its own beginning
+        return plan
+    requests = [wanted for wanted, __ in selection.parts]
+    accounted_for = plan.accounted_for
+    rest: list[tuple[KeyWrite, int]] = []
+    for row in history.deletions:
+        keys = [key for key in row.keys - accounted_for if any(each.matches(key) for each in requests)]
+        if keys and row.undelete and _takes_from(history.keys, selection, row):
+            rest += [(write, row.before) for write in _still_lost(history.keys, keys, row.before, cluster)]
+    if not rest:
+        return plan
+
+    lost = {write.key for write, __ in rest}
+    rows = sorted({revision for __, revision in rest})
+    wanted, *more = (each for each in requests if any(map(each.matches, lost)))  # any other would be refused
+    include = to_include(history.keys, rest, lost | accounted_for)
+    options = replace(options, wanted=wanted, more=tuple(more), include=tuple(include))
+    if options.snapshot:  # --deletion knows only the rows of the cluster's own history
+        options = replace(options, at=Moment(rows[0]))
+    else:
+        options = replace(options, at=None, more_deletions=tuple(rows))
+    reason = _(
+        "they went in the same deletion, but were absent or terminating at that moment. `{undelete}` brings them back",
+        undelete=options.command(rows[0]),
+    )
+    return plan.leaving_out(lost, Obstacle("same-deletion", reason))
+
+
+def _takes_from(history: KeyHistory, selection: Selection, row: Deletion) -> bool:
+    """Return whether any selected object went in this row."""
+    versions = [last_version(history, key) for key in selection.include]
+    for wanted, revision in selection.parts:
+        versions += [history.get(key, revision) for key in row.keys if wanted.matches(key)]
+    return any(row.took(history, each) for each in versions if each is not None)
+
+
+def _still_lost(history: KeyHistory, keys: list[bytes], revision: int, cluster: RunningCluster) -> Iterator[KeyWrite]:
+    """Yield the versions of a revision that the cluster lacks, and that no controller will replace."""
+    versions = {key: write for key in keys if (write := history.get(key, revision))}
+    for batch in batches((key, write.size) for key, write in versions.items()):
+        current = cluster.values(batch)
+        for key in batch:
+            then, now = history.value(versions[key]), current.get(key)
+            is_finished_work = objects.has_finished(key, then) and objects.metadata_or_empty(then).controller
+            if is_finished_work or objects.is_replaceable(key, then) or objects.is_automanaged(key, then):
+                continue
+            if now is None or objects.is_terminating(now) or objects.difference(key, then, now):
+                yield versions[key]
 
 
 def has_lost_keys(snapshot: KeyHistory, options: UndeleteOptions, cluster: RunningCluster) -> bool:

@@ -99,7 +99,11 @@ def _deleted_versions(history: KeyHistory, rows: Sequence[Deletion]) -> list[tup
     versions = []
     for row in rows:
         for key in sorted(row.keys):
-            if not history.get(key) and (write := history.get(key, row.before)):
+            write, now = history.get(key, row.before), history.get(key)
+            if write is None:
+                continue
+            # An object that was made again is still lost. For a claim, its old volume has the data.
+            if now is None or objects.difference(key, history.value(write), history.value(now)) == "made-again":
                 versions.append((write, row.before))
     return versions
 
@@ -111,15 +115,9 @@ def _rows_needed(history: KeyHistory, rows: Sequence[Deletion]) -> dict[int, lis
     for row in rows:
         needed = _missing(history, _deleted_versions(history, [row]))
         for other in rows:
-            if other is not row and any(_took(history, other, write) for write in needed):
+            if other is not row and any(other.took(history, write) for write in needed):
                 needs.setdefault(row.before, []).append(other.before)
     return needs
-
-
-def _took(history: KeyHistory, row: Deletion, version: KeyWrite) -> bool:
-    """Return whether a row took this object, and not an earlier or later one of its name."""
-    then = history.get(version.key, row.before) if version.key in row.keys else None
-    return then is not None and then.created == version.created
 
 
 def _with_needed(revision: int, needs: Mapping[int, Sequence[int]]) -> list[int]:
@@ -143,14 +141,24 @@ def _command(history: KeyHistory, rows: Sequence[Deletion], scope: Scope) -> Rer
     if len(rows) > 1:
         words = [word for row in reversed(rows) for word in ("--deletion", str(row.before))]
         words += scope.options(keys)
-    # A filter can hide a dependency, such as the volume of a namespace's claim.
-    versions = _deleted_versions(history, rows)
+    for name in to_include(history, _deleted_versions(history, rows), keys):
+        words += ["--include", str(name)]
+    return Rerun(("undelete", *words))
+
+
+def to_include(
+    history: KeyHistory, versions: list[tuple[KeyWrite, int]], selected: set[bytes]
+) -> list[objects.ObjectName]:
+    """Return what these versions need beside the `selected` keys. A filter can hide it, such as a namespace's volumes."""
+    names = []
+    seen = set(selected)
     while versions:
-        needed = {write.key: write for write in _missing(history, versions) if write.key not in keys}
-        keys.update(needed)
+        needed = {write.key: write for write in _missing(history, versions) if write.key not in seen}
+        seen.update(needed)
         versions = []
         for key, write in sorted(needed.items()):
-            if not objects.grants_access(key, history.value(write)):  # `undelete` then asks for it
-                words += ["--include", str(objects.name_of(key))]
+            name = objects.name_of(key)
+            if name and not objects.grants_access(key, history.value(write)):  # `undelete` then asks for it
+                names.append(name)
                 versions.append((write, write.revision))
-    return Rerun(("undelete", *words))
+    return names

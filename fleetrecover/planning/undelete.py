@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 from fleetrecover import bounds
 from fleetrecover.cluster import helm, objects
 from fleetrecover.cluster.deletions import deletion_began
-from fleetrecover.cluster.dependencies import Dependency, dependencies, last_version, owner_keys
+from fleetrecover.cluster.dependencies import Dependency, dependencies, last_version, owner_keys, surviving_volume
 from fleetrecover.cluster.losses import REGISTRY, Effect, Losses, summarize
 from fleetrecover.cluster.objects import (
     CLAIMS,
@@ -119,7 +119,31 @@ class UndeletePlan:
     @property
     def is_partial(self) -> bool:
         """Whether something stays missing that its owner will not create again."""
-        return bool(self.conflicts or self.lacks_data or self.left_out.keys() - _HARMLESS)
+        return bool(self.conflicts or self.lacks_data or self.missing)
+
+    @property
+    def missing(self) -> dict[Obstacle, tuple[bytes, ...]]:
+        """The part of `left_out` that is a loss."""
+        return {obstacle: keys for obstacle, keys in self.left_out.items() if obstacle not in _HARMLESS}
+
+    @property
+    def accounted_for(self) -> set[bytes]:
+        """The keys that come back, are back, or stay away for a reason other than the chosen moment."""
+        keys = {write.key for write in (*self.writes, *self.back)}
+        keys.update(each.earlier.key for each in self.conflicts)
+        for obstacle, left_out in self.left_out.items():
+            if obstacle != _TERMINATING:
+                keys.update(left_out)
+        return keys
+
+    def leaving_out(self, keys: set[bytes], obstacle: Obstacle) -> UndeletePlan:
+        """Return the plan with these keys listed under this obstacle, and under no other."""
+        left_out = {}
+        for other, listed in self.left_out.items():
+            if remaining := tuple(key for key in listed if key not in keys):
+                left_out[other] = remaining
+        left_out[obstacle] = tuple(sorted(keys))
+        return replace(self, left_out=left_out)
 
 
 _NAMED_NEEDS = 5
@@ -327,9 +351,7 @@ class _Planner:
         if objects.is_terminating(now):
             self.left_out[key] = _STILL_TERMINATING
         elif state := objects.difference(key, then, now):
-            protected = self.protection(key, now, state)
-            steps = self.steps_to_swap_claim(key, now) if protected else ()
-            self.conflicts[key] = Conflict(write, state, fingerprint(key, now), protected, steps)
+            self.conflicts[key] = Conflict(write, state, fingerprint(key, now), self.protection(key, now, state))
         elif self.history.next_deletion(write) and not objects.is_derived(key, then):
             self.back.append(write)
 
@@ -359,17 +381,26 @@ class _Planner:
             level = self.cluster.values(owner_keys(self.history, metas).values())
         return uids
 
-    def steps_to_swap_claim(self, key: bytes, now: bytes) -> tuple[str, ...]:
-        """Return how to get a claim back on its old volume by hand, and keep the new volume too."""
+    def steps_to_swap_claim(self, key: bytes) -> tuple[str, ...]:
+        """Return how to get a claim back on its old volume after this plan's writes, and keep the new volume too."""
         name = name_of(key)
-        old, new = objects.volume_of(self.value(key)), objects.volume_of(now)
-        if name is None or not key.startswith(CLAIMS) or not new or old in ("", new):
+        if name is None or not key.startswith(CLAIMS):
             return ()
-        if not self.cluster.existing([VOLUMES + old.encode()]):
-            return (_("Its old volume {volume} is gone.", volume=old),)
+        old = objects.volume_of(self.value(key))
+        new = objects.volume_of(self.cluster.values([key]).get(key, b""))
+        if not new or old in ("", new):
+            return ()
+        volume = VOLUMES + old.encode()
         undelete = Rerun(("undelete", "--object", str(name), "--at", str(self.moments[key])))
+        if volume in self.coming or self.cluster.existing([volume]):
+            keep = _("Keep both volumes: `{retain}`", retain=retain_command((old, new)))
+        elif surviving_volume(self.history, volume):
+            keep = _("Keep the new volume: `{retain}`", retain=retain_command((new,)))
+            undelete = Rerun((*undelete.arguments, "--include", key_name(volume)))
+        else:
+            return (_("Its old volume {volume} is gone.", volume=old),)
         return (
-            _("Keep both volumes: `{retain}`", retain=retain_command((old, new))),
+            keep,
             _("Stop its pods and whatever made it again, then `{delete}`", delete=kubectl("delete", name)),
             _("Bring the old claim back: `{undelete}`", undelete=undelete),
         )
@@ -387,8 +418,8 @@ class _Planner:
             return _LEASED
         if self.coming[key].terminating:  # Kubernetes would finish that deletion
             return _TERMINATING
-        if objects.is_automanaged(key, self.value(key)):  # the API server is not paused, and would delete it again
-            return _REPLACED
+        if objects.is_automanaged(key, self.value(key)) and not objects.is_made_only_at_start(self.value(key)):
+            return _REPLACED  # the API server is not paused, and would delete it again
         if helm.is_pending(self.history, write):
             return _PENDING
         if key not in self.named and has_expired(self.history, write):
@@ -462,6 +493,10 @@ class _Planner:
         for key, obstacle in self.left_out.items():
             left_out.setdefault(obstacle, []).append(key)
         replaces = {key: each for key, each in self.conflicts.items() if key in self.coming}
+        conflicts = []
+        for key, conflict in self.conflicts.items():
+            if key not in replaces:
+                conflicts.append(replace(conflict, steps=self.steps_to_swap_claim(key)))
         volumes = list(volume_cautions(self.history, writes, self.cluster.values))
         services = service_cautions(self.history, writes, self.cluster.keys_under, self.cluster.values)
         return UndeletePlan(
@@ -470,7 +505,7 @@ class _Planner:
             self.existing,
             {obstacle: tuple(keys) for obstacle, keys in left_out.items()},
             cautions=(*_needs(missing), *volumes, *services),
-            conflicts=tuple(each for key, each in self.conflicts.items() if key not in replaces),
+            conflicts=tuple(conflicts),
             replaces=replaces,
             back=tuple(self.back),
             races=any(concerns_controllers(key, meta) for key, meta in self.coming.items()),

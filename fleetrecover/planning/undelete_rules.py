@@ -6,8 +6,9 @@
 3. Access is not granted unseen: each role, binding and token is named before the prompt (`grants`). Nothing is added to a
    selection, so a narrowed request brings none from outside it.
 4. The controllers run again without us: each host ends its own pause (`apply/controllers.py`).
+5. Nothing of the accident stays away unseen: the rest of its rows is named, with a command (`flows/undelete_selection.py`).
 
-tests/planning/test_undelete_rules.py checks the first three on drawn accidents.
+tests/planning/test_undelete_rules.py checks all but the fourth on drawn accidents.
 """
 
 from __future__ import annotations

@@ -30,6 +30,8 @@ if TYPE_CHECKING:
 
 _SERIES, _GROUPS, _NAMES = 5, 12, 3
 """How many series of recurring deletions, kinds and names are shown without `-v`."""
+_MISSING = 100
+"""How many objects that stay missing for one reason are named without `-v`."""
 _EVERYTHING = Scope()
 _FIRST = (*WORKLOADS, "persistentvolumeclaims", "secrets", "namespaces")
 """The kinds that a plan names first."""
@@ -203,10 +205,10 @@ def _print_steps(out: Console, steps: Sequence[str]) -> None:
         prose(out, step, first=f"  {number}. ", then=" " * 5)
 
 
-def _some(names: Sequence[str], *, whole: bool) -> str:
-    if whole or len(names) <= _NAMES:
+def _some(names: Sequence[str], *, whole: bool, most: int = _NAMES) -> str:
+    if whole or len(names) <= most:
         return joined(", ", names)
-    return joined(", ", [*names[:_NAMES], _("{more:,} not named", more=len(names) - _NAMES)])
+    return joined(", ", [*names[:most], _("{more:,} not named", more=len(names) - most)])
 
 
 def _told(deletion: Deletion, needs: Sequence[int]) -> str:
@@ -385,7 +387,8 @@ def _named(conflict: Conflict) -> str:
 def _print_remarks(out: Console, report: UndeleteReport, *, whole: bool) -> None:
     plan = report.plan
     for obstacle, keys in plan.left_out.items():
-        names = _some([key_name(key) for key in keys], whole=whole)
+        most = _MISSING if obstacle in plan.missing else _NAMES
+        names = _some([key_name(key) for key in keys], whole=whole, most=most)
         print_labelled(out, _("Left out"), [formatted("{}: {}", names, obstacle.reason)])
     if replaceable := [_named(each) for each in plan.conflicts if not each.protected]:
         advice = _("The same command with --replace puts the earlier versions back.")

@@ -6,8 +6,10 @@ import pytest
 
 from fleetrecover import limits
 from fleetrecover.apply import controllers
+from fleetrecover.commands.kubernetes import ControllerManager
 from fleetrecover.errors import StoppedPartWay, Unreachable
-from fleetrecover.model import Host, Result
+from fleetrecover.model import Fleet, Host, Result
+from tests.fakes.history import Story
 
 
 @pytest.mark.parametrize(("reachable", "problem"), [(True, "etcd2 lost contact"), (False, "cannot be confirmed")])
@@ -38,3 +40,13 @@ def test_a_host_that_does_not_confirm_its_pause_stops_the_writes_and_all_are_res
         with pytest.raises(StoppedPartWay, match=problem):
             check()
     assert sorted(sent[-2:]) == [("etcd1", "resume-controllers"), ("etcd2", "resume-controllers")]
+
+
+def test_the_controllers_are_paused_although_the_accident_deleted_their_own_keys(monkeypatch):
+    story = Story()
+    moment = story.put("masterleases/10.0.0.1")
+    story.delete("masterleases/10.0.0.1")
+    story.survey = SimpleNamespace(nodes=(), fleet=Fleet("prod", ()))
+    monkeypatch.setattr(controllers, "look_at", lambda hosts, read: {"etcd1": ControllerManager(True, True, False)})
+    assert controllers.find_controllers(story, history=story.history, moment=moment).hosts == ("etcd1",)
+    assert not controllers.find_controllers(story, history=Story().history, moment=moment).exist

@@ -176,6 +176,50 @@ def test_after_a_cut_link_the_host_ends_the_pause_and_the_writes_stop(fleet, run
     assert not lab.shell("etcd1", "ls -d /var/lib/fleetrecover-paused* 2>/dev/null || true")
 
 
+@SLOW
+def test_after_a_reboot_during_the_pause_the_kubelet_runs_the_controller_manager_again(fleet):
+    lab, tool = fleet(1, "3.5.16", runtime="static-pod", kubernetes_version="1.34.3")
+    kube = Kube(lab)
+    kube.make("namespaces/shop")
+    for number in range(12):  # a transaction for each
+        kube.make(f"configmaps/shop/large{number}", data={"a": "b" * 600_000})
+    kube.make("deployments/shop/web", spec=pods_of("web"))
+    kube.delete("namespaces/shop")
+    code, said = stopped_while_writing(lab, tool, ("undelete", "-n", "shop", "--yes", lab.name), signal.SIGKILL)
+    assert code == -9 and not any(processes(lab, MANAGER)), said
+
+    lab.shell("etcd1", "sync")
+    lab.power_off("etcd1")
+    lab.power_on("etcd1")
+    until(lambda: all(processes(lab, MANAGER)), "the host to end the pause")
+    files = "find /var/lib /etc/systemd/system -maxdepth 2 -name 'fleetrecover-paused*' -o -name 'fleetrecover-resume*'"
+    until(lambda: not lab.shell("etcd1", f"{files} || true"), "the pause's files to go")
+
+
+@SLOW
+def test_objects_deleted_before_their_namespace_and_then_all_keys_come_back_by_the_printed_commands(fleet, programs):
+    lab, tool = fleet(1, "3.5.16", kubernetes_version="1.34.3")
+    kube = Kube(lab, programs)
+    kube.make("namespaces/shop")
+    kube.make("configmaps/shop/settings")
+    kube.make("deployments/shop/web", spec=pods_of("web"))
+    until(lambda: kube.all("pods"), "the pod")
+    [rollout] = kube.all("replicasets")
+    names = ("configmaps/shop/settings", "deployments/shop/web", f"replicasets/shop/{rollout}")
+    uids = [kube.get(name)["metadata"]["uid"] for name in names]
+
+    kube.delete("configmaps/shop/settings", "namespaces/shop")
+    [rest] = typed(tool, lab, "fleetrecover undelete --namespace shop", code=10)["left_out"]
+    assert rest["names"] == ["configmaps/shop/settings"]
+    typed(tool, lab, command_in(rest["reason"]))
+
+    lab.shell("etcd1", "docker exec etcd etcdctl del --prefix /")
+    ran = tool.run(*shlex.split(document(tool, "history")["deletions"][0]["command"])[1:], "--yes", lab.name)
+    assert ran.code in (0, 10) and "Pauses:" in ran.err, ran.err  # 10 once the API server has made its namespaces again
+    assert [kube.get(name)["metadata"]["uid"] for name in names] == uids
+    assert '"apps"' in kube.type("kubectl get --raw /apis")
+
+
 def keep_the_managers_tmp(lab):
     """Mount a directory of the host as the static pod's /tmp, because each pause ends its container."""
     manifest = "/etc/kubernetes/manifests/kube-controller-manager.yaml"

@@ -4,10 +4,11 @@ import json
 
 import pytest
 
-from fleetrecover.cluster.deletions import deletions
+from fleetrecover.cluster.deletions import Scope, deletions, deletions_in
 from fleetrecover.cluster.objects import ObjectName
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.protobuf import bytes_field, number_field
+from fleetrecover.planning.history_listing import list_deletions
 from fleetrecover.planning.undelete import Wanted, key_name, last_deletion, plan_undelete
 from fleetrecover.planning.undelete_order import transactions
 from tests.fakes.history import COMPLETE, WIDGETS, Story, key_of
@@ -213,7 +214,45 @@ def test_an_automanaged_api_service_is_left_to_the_api_server(story):
     service = "apiregistration.k8s.io/apiservices/v1.lab.test"
     story.put(WIDGETS)
     at = story.put(service, labels={"kube-aggregator.kubernetes.io/automanaged": "true"})
-    story.delete(WIDGETS, service)
+    story.delete(WIDGETS)
+    story.delete(service)
     [row] = deletions(story.history, story.clock)
     plan = planned(story, Wanted(prefix=b"/registry/"), at)
     assert row.keys == {each.key for each in plan.writes} == {key_of(WIDGETS)} and not plan.is_partial
+
+
+def test_the_row_of_a_wiped_prefix_brings_every_object_also_after_an_earlier_rescue(story):
+    widget, secret = "lab.test/widgets/shop/w", "secrets/shop/ca"
+    story.put(widget)
+    story.delete(widget)
+    story.tick(100)
+    story.put(secret, controller=widget)
+    story.put(widget)
+    story.put("deployments/shop/d")
+    story.put("replicasets/shop/r", controller="deployments/shop/d")
+    story.put("pods/shop/p", controller="replicasets/shop/r")
+    story.put("csinodes/worker")
+    built_in = {"kube-aggregator.kubernetes.io/automanaged": "onstart"}
+    story.put("apiregistration.k8s.io/apiservices/v1.apps", labels=built_in)
+    story.tick(200)
+    wiped = {key for key in story.keys_under(b"/") if b"/leases/" not in key}
+    story.delete(*sorted(key.decode() for key in wiped))
+    row = deletions(story.history, story.clock)[0]
+    assert {each.key for each in planned(story, Wanted(keys=row.keys), row.before).writes} == wiped
+
+
+def test_a_claim_that_was_made_again_gets_the_steps_to_its_deleted_retain_volume(story):
+    claim, volume = "persistentvolumeclaims/shop/data", "persistentvolumes/old"
+    story.put(volume, spec=bytes_field(5, b"Retain"))
+    at = story.put(claim, spec=bytes_field(3, b"old"))
+    story.delete(claim)
+    story.delete(volume)
+    story.put(claim, uid="new", spec=bytes_field(3, b"new"))
+
+    [with_volume] = planned(story, Wanted(prefix=b"/registry/"), at).conflicts
+    assert "kubectl patch pv old new " in with_volume.steps[0] and with_volume.steps[2].endswith(f"--at {at}`")
+    [alone] = planned(story, at=at).conflicts
+    assert "kubectl patch pv new " in alone.steps[0] and alone.steps[2].endswith(f"--include {volume}`")
+    scope = Scope(("shop",))
+    listing = list_deletions(story.history, deletions_in(story.history, story.clock, scope), (), scope)
+    assert listing.command.arguments[-2:] == ("--include", volume)

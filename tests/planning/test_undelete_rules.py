@@ -17,10 +17,10 @@ from fleetrecover.errors import Refused
 from fleetrecover.etcd.protobuf import bytes_field, number_field
 from fleetrecover.flows.history import OpenHistory
 from fleetrecover.flows.undelete import UndeleteReport
-from fleetrecover.flows.undelete_selection import UndeleteOptions, select
+from fleetrecover.flows.undelete_selection import UndeleteOptions, select, with_rest_of_rows
 from fleetrecover.planning.history_listing import list_deletions
 from fleetrecover.planning.undelete import key_name, plan_undelete
-from fleetrecover.report.history import print_undelete_plan
+from fleetrecover.report.history import print_undelete_plan, print_undeleted
 from fleetrecover.util.moments import Moment
 from tests.fakes.history import Story, key_of, nested, printed, stored
 
@@ -116,6 +116,21 @@ class World:
             self.story.put(name, ENCRYPTED + name.encode())
             self.encrypted_claims.add(name)
 
+    def delete_namespace(self, namespace):
+        """End the accident as `kubectl delete -f DIR` does: some objects go just before their Namespace."""
+        names = [name for name in self.objects if f"/{namespace}/" in name and self.exists(name)]
+        for name in self.draw.sample(names, min(3, len(names))):
+            if name in self.encrypted_claims or self.draw.random() < 0.5:
+                self.story.delete(name)
+            else:
+                self.story.put(name, terminating=True, **self.objects[name].fields)
+        self.story.delete_namespace(namespace, *filter(self.exists, names))
+        self.encrypted_claims.difference_update(names)
+
+    def write(self, plan):
+        for write in plan.writes:
+            self.story.put(write.key.decode(), plan.value(self.story.history, write))
+
     def exists(self, name):
         return bool(self.story.history.get(key_of(name)))
 
@@ -160,9 +175,10 @@ class World:
             include=tuple(_object_names(typed.include, [])),
             without_dependencies=typed.without_dependencies,
         )
-        selection = select(OpenHistory(self.story.history), options, self.story)
+        history = OpenHistory(self.story.history)
+        selection = select(history, options, self.story)
         (wanted, revision), *more = selection.parts
-        return plan_undelete(
+        plan = plan_undelete(
             self.story.history,
             wanted,
             revision,
@@ -174,12 +190,34 @@ class World:
             without_dependencies=options.without_dependencies,
             command=options.command(revision),
         )
+        return with_rest_of_rows(plan, history, options, selection, self.story)
+
+    def stays_missing(self, plan, command):
+        """Return the objects that went in a row with one of the writes, match the request, and are not written."""
+        history, (option, value, *__) = self.story.history, command.split()
+        matches = {
+            "--namespace": lambda name: f"/{value}/" in name,
+            "--prefix": lambda name: key_of(name).startswith(value.encode()),
+        }.get(option, lambda name: False)  # a row or an object is selected whole
+        ends = {(write.key, end.revision) for write in plan.writes if (end := history.next_deletion(write))}
+        went = set()
+        for row in deletions_in(history, self.story.clock, Scope()):
+            if any(key in row.keys and row.began <= revision <= row.ended for key, revision in ends):
+                went |= row.keys
+        went -= {write.key for write in plan.writes}
+        return [name for name in self.objects if key_of(name) in went and matches(name) and not self.exists(name)]
+
+    def judge_accounting(self, plan, command):
+        result = printed(print_undeleted, UndeleteReport(plan, "", "", "undeleted", "run"), whole=False)
+        for name in self.stays_missing(plan, command):
+            assert plan.is_partial and key_name(key_of(name)) in result, f"{command} is silent about {name}"
 
     def judge(self, plan, command, namespace):
         """Assert the rules, and return which of them had something to decide."""
         values = {write.key: plan.value(self.story.history, write) for write in plan.writes}
         written = {name: each for name, each in self.objects.items() if key_of(name) in values}
         screen = printed(print_undelete_plan, "prod", UndeleteReport(plan, "", "", "planned"), whole=False)
+        self.judge_accounting(plan, command)
         met = {obstacle.code for obstacle in plan.left_out}
         assert "owner" not in met or "--without-dependencies" in command, "an object stays away for want of its owner"
         for name, each in written.items():
@@ -206,6 +244,10 @@ class World:
         return met
 
 
+def options_in(advice):
+    return advice.split("`")[1].removeprefix("fleetrecover undelete ")
+
+
 def run(seed):
     world, met = World(seed), set()
     for request, namespace in world.requests():
@@ -218,7 +260,7 @@ def run(seed):
             assert "which is missing" in refused.message, command
             met.add("refused")
             # Both ways on must work as they are printed.
-            complete = refused.hint.split("`")[1].removeprefix("fleetrecover undelete ")
+            complete = options_in(refused.hint)
             commands = {each: world.plan(each) for each in (complete, f"{command} --without-dependencies")}
         for each, plan in commands.items():
             met |= world.judge(plan, each, namespace)
@@ -235,5 +277,29 @@ def test_every_plan_keeps_the_rules_and_every_rule_is_needed():
             error.add_note(f"seed {seed}")
             raise
     cases = ("refused", "retained", "claimless", "reclaim-policy", "address-taken")
-    cases += ("grant", "narrowed grant", "encrypted claim")
+    cases += ("grant", "narrowed grant", "encrypted claim", "same-deletion")
     assert all(met[case] >= 5 for case in cases), met
+
+
+@pytest.mark.long
+def test_what_went_just_before_its_namespace_is_named_and_the_printed_command_brings_it():
+    followed = 0
+    for seed in SEEDS:
+        world, command = World(seed), "--namespace shop"
+        world.delete_namespace("shop")
+        try:
+            plan = world.plan(command)
+        except Refused as refused:
+            command = options_in(refused.hint)
+            plan = world.plan(command)
+        world.judge_accounting(plan, command)
+        missing = world.stays_missing(plan, command)
+        world.write(plan)
+        for obstacle in plan.left_out:
+            if obstacle.code == "same-deletion":
+                world.write(world.plan(options_in(obstacle.reason)))
+                followed += 1
+        for name in missing:
+            is_taken = world.objects[name].holds and world.exists("services/specs/pay/api-30001")
+            assert world.exists(name) or is_taken, f"seed {seed}: {name}"
+    assert followed >= len(SEEDS) / 2
