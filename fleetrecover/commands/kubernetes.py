@@ -169,7 +169,7 @@ def pause_controllers(command: str, *, token: str = "", hold: str = "") -> Actio
         f"mkdir {_timer(token)}",
         # It runs before the pause begins, and in its own session, so that it outlives this connection.
         f"printf '%s' {quote(timer)} | $(command -v setsid) sh >/dev/null 2>&1 3<&- 4>&- &",
-        f"pause {quote(command)}",
+        f"pause {quote(command)} {quote(_manager_script('after_boot'))}",
     )
     return Action.of("pause-controllers", [script], timeout=2 * limits.CONTROLLERS, shown=f"stop {MANAGER}")
 
@@ -179,9 +179,11 @@ def _timer(token: str) -> str:
 
 
 def renew_pause(token: str) -> Action:
-    """Restart the timer of a run's pause. It prints `paused` unless that timer has run out."""
-    line = f"if {{ echo $$ >>{_timer(token)}/renewed; }} 2>/dev/null; then echo paused; fi"
-    return Action.of("renew-pause", [line], timeout=limits.PEEK, shown=f"extend the pause of {MANAGER}")
+    """Restart the timer of a run's pause. It prints `paused` unless that timer has run out, or a reboot has ended it."""
+    line = f"if is_stopped && {{ echo $$ >>{_timer(token)}/renewed; }} 2>/dev/null; then echo paused; fi"
+    return Action.of(
+        "renew-pause", [_manager_script(line)], timeout=limits.PEEK, shown=f"extend the pause of {MANAGER}"
+    )
 
 
 def resume_controllers() -> Action:
