@@ -2,11 +2,12 @@
 
     python -m benchmarks.recovery [--nodes 3 5] [--etcd 3.4.23 3.5.16] [--rtt 0 50] [--rounds 5]
                                   [--only auto runbook …] [--killed] [--data 100 1000] [--mbit 20] [--torn]
-                                  [--entries 60000] [--healthy] [--store DIRECTORY]
+                                  [--entries 60000] [--off] [--healthy] [--store DIRECTORY]
 
 | | |
 |-|-|
 | auto, reseed, reset | `fleetrecover recover --method …` |
+| confirmed | `auto` on a terminal without `--yes`. Its times count from the typed confirmation |
 | remote | `auto` from a bastion behind `--mbit` and `--rtt`, while the other contenders have a direct connection |
 | writable-first | a reseed with `--writable-first` |
 | runbook | a careful bash script of the runbook (runbook.sh), one kept connection to each host |
@@ -21,6 +22,9 @@ contenders take turns. The table has medians, and ratios to the runbook. Memory 
 transaction, which only fleetrecover repairs. `--entries` is the length of the WAL since the last snapshot. `--store` keeps the
 data for the next run. All SSH goes through one link on loopback, which counts the bytes. `--rtt` (milliseconds) and `--mbit` slow
 it down; if `remote` takes part, they apply to it alone. Each mix of `--nodes`, `--etcd`, `--rtt` and `--data` has a table.
+
+`--off` is the runbook's own outage, and needs `--data`. All machines but one lose power while the cluster serves, and their
+packets are dropped. fleetrecover declares them dead. The runbook stops etcd, renames it and runs it with `--force-new-cluster`.
 
 `--healthy` breaks nothing. It times `diagnose` and `check` on an empty cluster and on one with `--data`, while a client writes.
 """
@@ -39,23 +43,31 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, redirect_stdout, suppress
 from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import partial
+from io import StringIO
 from itertools import cycle, pairwise, product
+from operator import attrgetter
 from pathlib import Path
 from statistics import median
 
 from benchmarks.dataset import QUOTA, Dataset, Outage, etcd_flags
+from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.lab import Lab
 from fleetrecover.lab import host as lab_host
 from fleetrecover.lab.client import EtcdFailed, encode
 from fleetrecover.lab.drill import leader_of
 from tests.e2e.proxy import Line, Proxy, proxied
 from tests.e2e.test_networks import inventory
+from tests.terminal import on_terminal
 
 ROOT = Path(__file__).parents[1]
+READING = 5.0
+"""Seconds for which the operator reads the plan before confirming it."""
+STEP_DOWN = 12.0
+"""Seconds after which a member without peers has no leader: more than two of RKE's election timeouts."""
 
 
 @dataclass(frozen=True)
@@ -86,19 +98,38 @@ class Scene:
     survivor: str
     directory: Path
     memory: int = 0
+    confirmed_at: float | None = None  # by time.monotonic()
+
+    @property
+    def dead(self) -> list[str]:
+        """The hosts that are powered off."""
+        return [host.name for host in self.lab.hosts if not host.running]
 
     @property
     def state(self) -> Path:
         """Where our own command has its journals."""
         return self.directory / "state"
 
+    @property
+    def environment(self) -> dict[str, str]:
+        """The environment of a contender. Python keeps its bytecode, as it does for an installed program."""
+        ours = {"FLEETRECOVER_STATE": str(self.state), "PYTHONPATH": str(ROOT), "PYTHONDONTWRITEBYTECODE": ""}
+        return os.environ | ours
+
+    def recover_command(self) -> list[str]:
+        """Return our command for this outage."""
+        command = [sys.executable, "-m", "fleetrecover", "recover", "--inventory", str(self.directory / "hosts.toml")]
+        return command + [f"--dead={name}" for name in self.dead]
+
+    def require_success(self, command: Sequence[str], code: int, output: str) -> None:
+        """Raise SystemExit unless the command succeeded. A cluster without its dead hosts is degraded."""
+        if code and not (self.dead and code == Verdict.DEGRADED.exit_code):
+            raise SystemExit(f"{' '.join(command)} ended with exit code {code}:\n{output}")
+
     def run(self, *command: str, **environment: str) -> None:
         """Run a command to its end. Raises SystemExit if it fails."""
-        # installed, it is compiled: whatever this machine's default is, it is so here after its first run
-        compiled = {"PYTHONDONTWRITEBYTECODE": ""}
-        more = {"FLEETRECOVER_STATE": str(self.state), "PYTHONPATH": str(ROOT), **compiled, **environment}
         with subprocess.Popen(
-            command, env=os.environ | more, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+            command, env=self.environment | environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
         ) as done:
             while done.returncode is None:
                 # what `wait4` tells has this process's own memory in it, of before the `exec`
@@ -106,23 +137,35 @@ class Scene:
                 self.memory = 1024 * int(most[1]) if most else self.memory
                 with suppress(subprocess.TimeoutExpired):
                     said = done.communicate(timeout=0.2)[0][-3000:]
-        if done.returncode:
-            raise SystemExit(f"{' '.join(command)} ended with exit code {done.returncode}:\n{said}")
+        self.require_success(command, done.returncode, said)
 
 
 def ours(*method: str) -> Callable[[Scene], None]:
     """A recovery by that method, and its options."""
 
     def work(scene: Scene) -> None:
-        program = [sys.executable, "-m", "fleetrecover", "recover", "--inventory", str(scene.directory / "hosts.toml")]
-        scene.run(*program, "--yes", scene.lab.name, "--method", *method)
+        scene.run(*scene.recover_command(), "--yes", scene.lab.name, "--method", *method)
 
     return work
 
 
+def confirmed(scene: Scene) -> None:
+    """Recover on a terminal, and note when the confirmation is typed."""
+
+    def read_and_confirm() -> str:
+        time.sleep(READING)
+        scene.confirmed_at = time.monotonic()
+        return f"{scene.lab.name}\n"
+
+    command = scene.recover_command()
+    with redirect_stdout(StringIO()):
+        session = on_terminal(command, {"to continue: ": read_and_confirm}, env=scene.environment, cwd=ROOT)
+    scene.require_success(command, session.code, session.text)
+
+
 def runbook(scene: Scene) -> None:
     """The script."""
-    others = [host.name for host in scene.lab.hosts if host.name != scene.survivor]
+    others = [host.name for host in scene.lab.hosts if host.running and host.name != scene.survivor]
     scene.run("bash", str(ROOT / "benchmarks/runbook.sh"), str(scene.directory / "ssh_config"), scene.survivor, *others)
 
 
@@ -157,6 +200,7 @@ def playbook() -> str:
 
 CONTENDERS: Mapping[str, Callable[[Scene], None]] = {
     "auto": ours("auto"),
+    "confirmed": confirmed,
     "remote": ours("auto"),
     "reseed": ours("reseed"),
     "writable-first": ours("reseed", "--writable-first"),
@@ -212,7 +256,7 @@ def keep_writing(lab: Lab, begun: float, ended: threading.Event) -> tuple[float,
 
     The client writes to one member, ten times a second. When a write fails it moves to the next member.
     """
-    client, hosts = lab.client(timeout=0.5), cycle(lab.hosts)
+    client, hosts = lab.client(timeout=0.5), cycle([host for host in lab.hosts if host.running])
     connection, acknowledged = client.connect(next(hosts).name), []
     while not ended.wait(0.1 if acknowledged else 0.02):
         try:
@@ -248,9 +292,50 @@ def small_outage(lab: Lab, version: str, *, killed: bool) -> Outage:
     return lose_most(lab, killed=killed)
 
 
-def once(lab: Lab, contender: Callable[[Scene], None], directory: Path, version: str, lose: Break) -> Taken:
-    """Break the fleet anew, and have it recovered."""
-    acknowledged, survivor = lose(lab, version)
+def start_with(lab: Lab, data: Dataset, version: str) -> None:
+    """Start a healthy cluster on the dataset."""
+    data.put_back(lab, version, [host.name for host in lab.hosts])
+    for host in lab.hosts:
+        lab.shell(host.name, "docker start etcd")
+    lab.wait_healthy(timeout=300)
+
+
+def machines_off(lab: Lab, version: str, *, data: Dataset) -> Outage:
+    """Cut the power of all hosts but the leader's during writes. Its etcd keeps running, and steps down."""
+    start_with(lab, data, version)
+    survivor = leader_of(lab)
+    with lab.client().writer(prefix="/last/", threads=2) as writer:
+        writer.wait_for(100)
+        lab.power_off(*(host.name for host in lab.hosts if host.name != survivor))
+        acknowledged = writer.stop()
+    os.sync()
+    time.sleep(STEP_DOWN)
+    return acknowledged, survivor
+
+
+@contextmanager
+def dropping_packets(lab: Lab) -> Iterator[None]:
+    """Drop the packets for hosts that are off, as a routed network does. On one bridge, ARP would report them after 3 s."""
+
+    def set_neighbours(verb: str) -> None:
+        for address in dead:
+            entry = f"ip neigh {verb} {address} lladdr 02:00:00:00:00:01 nud permanent dev"
+            subprocess.run([*entry.split(), lab.state.bridge], check=True)
+            for name in running:
+                lab.shell(name, f"{entry} eth0")
+
+    dead = [host.address for host in lab.hosts if not host.running]
+    running = [host.name for host in lab.hosts if host.running]
+    set_neighbours("replace")
+    try:
+        yield
+    finally:
+        set_neighbours("del")
+
+
+def once(lab: Lab, contender: Callable[[Scene], None], directory: Path, outage: Outage) -> Taken:
+    """Time one recovery from the outage."""
+    acknowledged, survivor = outage
     scene, ended, found = Scene(lab, survivor, directory), threading.Event(), []
     begun, at = time.monotonic(), time.time()
     thread = threading.Thread(target=lambda: found.append(keep_writing(lab, begun, ended)), daemon=True)
@@ -262,7 +347,10 @@ def once(lab: Lab, contender: Callable[[Scene], None], directory: Path, version:
         ended.set()
     thread.join()
     lost = len(lab.client().verify(acknowledged, survivor).missing)
-    return Taken(found[0][0], whole, lost, first_change(scene.state, at), scene.memory, found[0][1])
+    [(writable, stall)] = found
+    unconfirmed = (scene.confirmed_at or begun) - begun
+    first = first_change(scene.state, at + unconfirmed)
+    return Taken(writable - unconfirmed, whole - unconfirmed, lost, first, scene.memory, stall)
 
 
 @contextmanager
@@ -274,7 +362,8 @@ def linked(lab: Lab, rtt: float, mbit: float) -> Iterator[tuple[Path, Callable[[
         tempfile.TemporaryDirectory(prefix="bench-", dir="/dev/shm") as directory,
         proxied(*((host.address, 22) for host in lab.hosts), delay=rtt / 2000, lines=(up, down)) as made,
     ):
-        proxies = {host.name: proxy for host, proxy in zip(lab.hosts, made, strict=True)}
+        # A relay would accept the connection for a host that is off.
+        proxies = {host.name: proxy for host, proxy in zip(lab.hosts, made, strict=True) if host.running}
         inventory(lab, Path(directory), {}, proxies)
         ssh_config(lab, Path(directory), proxies)
         yield Path(directory), lambda: up.moved + down.moved
@@ -287,8 +376,9 @@ def measure(
     taken: dict[str, list[Taken]] = {name: [] for name in names}
     for number, name in product(range(rounds), names):
         link = (rtt, mbit) if name == "remote" or "remote" not in names else (0.0, 0.0)
-        with linked(lab, *link) as (path, moved):
-            last = once(lab, CONTENDERS[name], path, version, lose)
+        outage = lose(lab, version)
+        with dropping_packets(lab), linked(lab, *link) as (path, moved):
+            last = once(lab, CONTENDERS[name], path, outage)
             taken[name].append(replace(last, moved=moved()))
         told = f"writable {last.writable:.1f}, downtime {last.downtime:.1f}, whole {last.whole:.1f}"
         print(f"{number + 1} {name}: {told}", file=sys.stderr)
@@ -332,10 +422,7 @@ def measure_healthy(
 
     lab.reset_etcd(version)
     observe_all("empty")
-    data.put_back(lab, version, [host.name for host in lab.hosts])
-    for host in lab.hosts:
-        lab.shell(host.name, "docker start etcd")
-    lab.wait_healthy(timeout=300)
+    start_with(lab, data, version)
     observe_all("with data")
     return taken
 
@@ -351,31 +438,33 @@ def healthy_table(title: str, taken: Mapping[str, Sequence[Taken]]) -> str:
     return "\n".join([*lines, ""])
 
 
+def compared(seconds: Sequence[float], peer: Sequence[float]) -> str:
+    """Return two cells: the median with its range, and the ratio of the medians with the range of the rounds' ratios."""
+    ratios = [own / other for own, other in zip(seconds, peer, strict=True)]
+    times = f"{median(seconds):.1f} ({min(seconds):.1f} to {max(seconds):.1f})"
+    return f"{times} | {median(seconds) / median(peer):.2f} ({min(ratios):.2f} to {max(ratios):.2f})"
+
+
 def table(title: str, taken: Mapping[str, Sequence[Taken]]) -> str:
     """Medians in seconds, with the ranges, and each one's ratios to the runbook, or else to the first contender."""
     peer = taken.get("runbook") or next(iter(taken.values()))
-    base, down = median(each.whole for each in peer), median(each.downtime for each in peer)
-    heads = "| contender | first change | first write | downtime | as a ratio | whole (range) | as a ratio |"
+    heads = "| contender | first change | first write | ratio | downtime | ratio | whole | ratio |"
     heads += " link, MB | memory, MB | writes lost |"
-    lines = [f"**{title}**", "", heads, "|-|-|-|-|-|-|-|-|-|-|"]
+    lines = [f"**{title}**", "", heads, "|-|-|-|-|-|-|-|-|-|-|-|"]
     for name, every in taken.items():
-        whole, downtime = [each.whole for each in every], median(each.downtime for each in every)
-        writable, middle = median(each.writable for each in every), median(whole)
         begun = [each.first for each in every if each.first is not None]
-        first = f"{median(begun):.2f}" if begun else "–"
-        spread = f"{middle:.1f} ({min(whole):.1f} to {max(whole):.1f})"
-        memory = f"{max(each.memory for each in every) / 1e6:.0f}" if begun else "–"
-        moved = max(each.moved for each in every) / 1e6
-        lost = sum(each.lost for each in every)
-        outage = f"{writable:.1f} | {downtime:.1f} | {downtime / down:.2f}"
-        lines.append(
-            f"| {name} | {first} | {outage} | {spread} | {middle / base:.2f} | {moved:.1f} | {memory} | {lost} |"
-        )
+        cells = [name, f"{median(begun):.2f}" if begun else "–"]
+        for figure in map(attrgetter, ("writable", "downtime", "whole")):
+            cells.append(compared(list(map(figure, every)), list(map(figure, peer))))
+        memory = max(each.memory for each in every)
+        cells.append(f"{max(each.moved for each in every) / 1e6:.1f}")
+        cells.append(f"{memory / 1e6:.0f}" if begun and memory else "–")
+        cells.append(str(sum(each.lost for each in every)))
+        lines.append(f"| {' | '.join(cells)} |")
     return "\n".join([*lines, ""])
 
 
-def main() -> None:
-    """Measure, and print the tables."""
+def _arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--nodes", type=int, nargs="+", default=[3])
@@ -384,6 +473,7 @@ def main() -> None:
     parser.add_argument("--mbit", type=float, default=0.0, help="the speed of the link to the hosts")
     parser.add_argument("--data", type=int, nargs="+", default=[0], help="megabytes")
     parser.add_argument("--entries", type=int, default=0, help="with --data: WAL entries since the last snapshot")
+    parser.add_argument("--off", action="store_true", help="with --data: all machines but one are off")
     parser.add_argument("--healthy", action="store_true", help="with --data: time diagnose and check instead")
     parser.add_argument("--store", type=Path, help="with --data: where the data is kept between runs")
     parser.add_argument("--torn", action="store_true", help="with --data: the survivor's database is damaged too")
@@ -391,8 +481,14 @@ def main() -> None:
     parser.add_argument("--only", nargs="+", choices=list(CONTENDERS), default=["auto", "runbook"])
     parser.add_argument("--json", action="store_true")
     given = parser.parse_args()
-    if (given.healthy or given.entries) and 0 in given.data:
-        parser.error("--healthy and --entries need --data")
+    if (given.healthy or given.entries or given.off) and 0 in given.data:
+        parser.error("--healthy, --entries and --off need --data")
+    return given
+
+
+def main() -> None:
+    """Measure, and print the tables."""
+    given = _arguments()
     flags = [QUOTA]
     if given.entries > 90_000:  # by default, etcd takes a snapshot after 100,000
         flags.append(f"--snapshot-count={2 * given.entries}")
@@ -406,12 +502,15 @@ def main() -> None:
                 with tempfile.TemporaryDirectory(prefix="bench-", dir="/var/tmp") as store, etcd_flags(*flags):
                     dataset = Dataset(data, given.store or Path(store), kill_all, given.torn, given.entries)
                     lose: Break = dataset if data else partial(small_outage, killed=given.killed)
+                    if given.off:
+                        lose = partial(machines_off, data=dataset)
                     if given.healthy:
                         taken = measure_healthy(lab, dataset, given.rounds, version, rtt, given.mbit)
                     else:
                         taken = measure(lab, given.only, given.rounds, version, rtt, lose, given.mbit)
                 size = f", {data} MB" if data else ", killed" if given.killed else ""
                 size += f", {given.entries:,} entries" if given.entries else ""
+                size += ", machines off" if given.off else ""
                 size += ", torn" if given.torn else ""
                 size += f", {given.mbit:g} Mbit/s" if given.mbit else ""
                 title = f"{nodes} members, etcd {version}{size}, {rtt:g} ms of round trip, {given.rounds} rounds"

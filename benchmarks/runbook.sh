@@ -6,6 +6,7 @@
 # The hosts are names in SSH_CONFIG. Each host's etcd is a container named `etcd`, as RKE makes it. The survivor starts anew with
 # `--force-new-cluster` on a copy's original; the others join it one after another, their old data moved aside. One connection
 # to each host is kept (ControlMaster), every step is waited for, every refusal that passes is tried again.
+# Without OTHER it takes only the runbook's own steps for machines that are gone: stop, rename and run.
 set -euo pipefail
 config=$1 survivor=$2
 shift 2
@@ -41,8 +42,10 @@ for host in "$survivor" "$@"; do
   on "$host" "docker update --restart=no etcd >/dev/null; docker stop -t 30 etcd >/dev/null; docker rename etcd etcd-old" &
 done
 wait
-say "copying the survivor's data"
-on "$survivor" "cp -a /var/lib/etcd /var/lib/etcd-before-$$"
+if [ $# -gt 0 ]; then
+  say "copying the survivor's data"
+  on "$survivor" "cp -a /var/lib/etcd /var/lib/etcd-before-$$"
+fi
 cluster="$(flag "$survivor" name)=$(flag "$survivor" initial-advertise-peer-urls)"
 say "starting $survivor alone"
 run "$survivor" etcd --force-new-cluster "--initial-cluster=$cluster"
