@@ -6,9 +6,10 @@ depend on disks and processors that nothing has measured.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from fleetrecover.cluster.members import quorum
+from fleetrecover.commands.bump import WITH_VALUES
 from fleetrecover.language import _, formatted
 
 NETWORK = 110_000_000
@@ -59,6 +60,7 @@ class TimeEstimates:
     direct: int = 0
     link: float = NETWORK
     entries: int = 0  # since the last snapshot
+    is_lone: bool = field(default=False, kw_only=True)  # a reseed would have no host but the survivor
 
     @property
     def _all(self) -> int:
@@ -94,7 +96,12 @@ class TimeEstimates:
 
     @property
     def large(self) -> bool:
-        """Whether a reseed would prolong the outage by more than the stalls that the joins after a reset cause."""
+        """Whether a reseed would prolong the outage by more than the stalls that the joins after a reset cause.
+
+        A lone survivor has no joins. A reset boots a large database once, where a reseed hashes it and boots it twice.
+        """
+        if self.is_lone:
+            return self.size > WITH_VALUES or self.entries > REPLAY
         return self.reseed.writable - self.reset.writable > JOIN_STALL
 
     def told(self) -> str:

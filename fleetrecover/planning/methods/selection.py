@@ -41,6 +41,7 @@ def choose_method(ctx: PlanContext, *, survivor_is_fixed: bool) -> Method:
     if embedded_in or survivor.damage or survivor.pair is not None or ctx.options.method == RESEED:
         reseed = reseed_of(ctx)
     heirs = reseed.hosts if isinstance(reseed, ReseedSpec) else (survivor.name,)
+    can_reseed = isinstance(reseed, ReseedSpec)
     routes = sum(peer_route(ctx, ctx.survey.node(name)) is not None for name in heirs)
     estimates = TimeEstimates(
         size=survivor.db.size if survivor.db is not None else 0,
@@ -48,7 +49,8 @@ def choose_method(ctx: PlanContext, *, survivor_is_fixed: bool) -> Method:
         log=wal_bytes_used(survivor.log) if survivor.log else 0,
         direct=min(routes, quorum(len(heirs)) - 1) if ctx.options.writable_first else routes,
         link=ctx.link.speed,
-        entries=survivor.log.last.index - survivor.log.snapshot.index if survivor.log and len(heirs) > 1 else 0,
+        entries=survivor.log.last.index - survivor.log.snapshot.index if survivor.log and can_reseed else 0,
+        is_lone=can_reseed and len(heirs) == 1,
     )
     if survivor.damage or survivor.pair is not None:
         method = salvage_method(ctx, reseed)
@@ -59,7 +61,7 @@ def choose_method(ctx: PlanContext, *, survivor_is_fixed: bool) -> Method:
             method = Method(
                 RESET, _("under the alarm NOSPACE, the history must be freed before the revision is raised")
             )
-        if estimates.large and not survivor_is_fixed and not embedded_in:
+        if estimates.large and not (survivor_is_fixed or embedded_in or estimates.is_lone):
             ctx.notes.append(estimates.told())
     relays = method.name == RESEED and estimates.relayed > 0
     if relays and data_size(survivor) >= BULK and not ctx.is_adopted(survivor):
@@ -115,6 +117,8 @@ def method_of(
         return Method(RESET, _("the runbook's method; cannot reseed: {reasons}", reasons=join_reasons(reseeding)))
     if wish.writable_first:
         return Method(RESEED, _("a quorum starts first, as requested with --writable-first"))
+    if ways.large and ways.is_lone:
+        return Method(RESET, _("only the survivor remains, so one copy of its data is enough"))
     if ways.large:
         return Method(RESET, _("the survivor accepts writes first, and the others join while it serves"))
     return Method(RESEED, _("all members start together and keep their ids; for the runbook's method: --method reset"))

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.planning.methods.estimates import TimeEstimates
+from tests.golden.fleets import lost
+from tests.planning.builders import plan_for_survey, with_database
 
 MB = 1_000_000
 
@@ -15,7 +18,13 @@ def test_data_counts_as_large_above_a_size_threshold(hosts: int) -> None:
     assert not large[0] and large[-1] and large == sorted(large)
 
 
-def test_a_single_members_data_never_counts_as_large() -> None:
+@pytest.mark.parametrize(("size", "method"), [(1 * MB, "reseed"), (111 * MB, "reset")])
+def test_a_lone_survivor_with_a_large_database_is_reset(size, method) -> None:
+    survey = with_database(lost(wiped=0, dead=2).survey(), size=size)
+    assert plan_for_survey(survey, RecoverOptions(frozenset({"n2", "n3"}))).method.name == method
+
+
+def test_data_that_is_sent_to_no_other_host_does_not_count_as_large() -> None:
     assert not TimeEstimates(2000 * MB, 1).large
 
 
