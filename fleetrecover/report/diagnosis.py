@@ -55,6 +55,7 @@ def print_diagnosis(
     else:
         findings = [each for each in findings if not _repeats_failed_login(survey, diagnosis, each, next_step)]
         findings = findings if whole else [_without_advice(each, next_step) for each in findings]
+    findings = findings if whole else _with_dead_on_one_line(survey, findings)
     # Findings are hidden from the end.
     kept = [each for each in findings if each.severity is Severity.ERROR or _is_way_out(diagnosis, each)]
     spare = [each for each in findings if each not in kept]
@@ -73,6 +74,17 @@ def print_diagnosis(
         print_next(to, diagnosis, next_step)
 
     fitting(out, show, iter(()) if whole else of_findings(spare, WHOLE))
+
+
+def _with_dead_on_one_line(survey: Survey, findings: list[Finding]) -> list[Finding]:
+    """Merge the failed connections to the hosts that were declared dead. Only for those is such a failure a mere note."""
+    failures = {(node.name, node.problem.kind) for node in survey.nodes if node.problem is not None}
+    dead = [each for each in findings if (each.node, each.code) in failures and each.severity is Severity.INFO]
+    if not dead:
+        return findings
+    message = formatted("{}: {}", ", ".join(each.node or "" for each in dead), _("declared dead"))
+    others = [each for each in findings if each not in dead]
+    return [*others, replace(dead[0], node=None, message=message, advice="")]
 
 
 def _said_once(out: Console, survey: Survey, diagnosis: Diagnosis) -> Diagnosis:
