@@ -45,6 +45,11 @@ def rename(hand: ManualCommands, *names: tuple[str, str]) -> str:
     return _all(*(hand.rename(old, new) for old, new in names))
 
 
+def retire(hand: ManualCommands, name: str, to: str) -> str:
+    """Stop a container for good and rename it, so that another can take its place."""
+    return _all(stop(hand, name, for_good=True), hand.rename(name, to))
+
+
 def remove(hand: ManualCommands, name: str, *, armed: bool = False) -> str:
     """Remove a stopped instance. One that is `armed` first loses its restart policy."""
     return _all(hand.no_autostart(name) if armed else "", hand.remove(name))
@@ -128,6 +133,16 @@ def update_peer_urls(
 def cancel_downgrade(hand: ManualCommands, instance: Container | None) -> str:
     """Cancel a downgrade."""
     return _etcdctl(hand, instance, "downgrade cancel")
+
+
+def delete_prefix(hand: ManualCommands, instance: Container | None, prefix: str) -> str:
+    """Delete every key with a prefix. That can take longer than etcdctl's default of five seconds."""
+    return _etcdctl(hand, instance, f"--command-timeout=5m del --prefix {quote(prefix)}")
+
+
+def restart_unit(name: str) -> str:
+    """Restart a systemd unit whose settings were edited."""
+    return _all("systemctl daemon-reload", join(("systemctl", "restart", name)))
 
 
 def start_unit(name: str, *, masked: bool = False, with_kubelet: bool = False) -> str:
