@@ -164,19 +164,25 @@ def _names(cert: x509.Certificate) -> tuple[str, ...]:
 
 
 def _issuers(cert: x509.Certificate, bundle: bytes) -> tuple[x509.Certificate, ...] | None:
-    """Return the certificates in the bundle that signed `cert`; None if the bundle cannot be parsed."""
+    """Return the certificates in the bundle that signed `cert`; None if that cannot be checked."""
     try:
         authorities = _load(bundle)
     except ValueError:
         return None
     found = []
+    is_unchecked = False
     for authority, __ in authorities:
+        if authority.subject != cert.issuer:
+            continue
         try:
             cert.verify_directly_issued_by(authority)
-        except (ValueError, TypeError, InvalidSignature, UnsupportedAlgorithm):
+        except InvalidSignature:
             continue
-        found.append(authority)
-    return tuple(found)
+        except (ValueError, TypeError, UnsupportedAlgorithm):
+            is_unchecked = True  # such as SHA-1, which an etcd built before Go 1.18 accepts
+        else:
+            found.append(authority)
+    return None if is_unchecked and not found else tuple(found)
 
 
 def _ended(issuers: Iterable[x509.Certificate], now: datetime) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import subprocess
 from dataclasses import replace
 from datetime import datetime, timedelta
 
@@ -121,3 +122,10 @@ def test_a_ca_with_the_serial_number_zero_is_checked_when_cryptography_rejects_i
     assert read(issued, authority.certificate, at=NOT_AFTER + DAY).ca_ended == "2049-01-01T00:00:00Z"
     itself = read(authority.certificate, authority.certificate)
     assert (itself.subject, itself.problem, itself.ca_matches) == ("kube-ca", None, None)
+
+
+def test_a_sha1_signature_is_unknown_unless_no_ca_has_the_issuers_name(tmp_path) -> None:
+    request = "openssl req -x509 -newkey rsa:2048 -nodes -keyout key.pem -subj /CN=old -sha1"
+    signed = subprocess.run(request.split(), cwd=tmp_path, capture_output=True, check=True).stdout
+    assert read(signed, pem() + signed).ca_matches is None
+    assert read(signed, pem()).ca_matches is False
