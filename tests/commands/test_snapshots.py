@@ -310,6 +310,18 @@ def test_it_waits_until_it_is_due(shell: list[str], tmp_path: Path) -> None:
     assert len(node.names) == 1
 
 
+@pytest.mark.parametrize(
+    ("failures", "age", "is_due"), [(1, 60, True), (500, 300, True), (500, 0, False), (0, 600, False)]
+)
+def test_a_failed_snapshot_is_due_again_within_minutes(shell, tmp_path, failures, age, is_due):
+    node = Node(tmp_path, shell, keep=9)
+    script = Path(node.paths.script)
+    script.write_text(script.read_text().replace(" every=1 ", " every=43200 ").replace("$(date +%s)", "1000"))
+    Path(node.paths.home, "state").write_text(f"last={1000 - age}\nfailures={failures}\n")
+    assert node.run("due") == 0
+    assert bool(node.names) is is_due
+
+
 # --- the schedule, whatever the clock did ---
 
 

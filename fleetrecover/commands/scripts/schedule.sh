@@ -37,10 +37,16 @@ whole() { # the last 32 bytes are the SHA-256 of all before
   [ "$(head -c $((size - 32)) "$1" | sha)" = "$(tail -c 32 "$1" | od -An -v -tx1 | tr -d ' \n')" ]
 }
 
+interval() { # seconds between two tries. A failure may pass, as during a boot, but a try can cost a whole snapshot.
+  count=$(value failures); retry=$((30 * ${count:-0}))
+  [ "$retry" -le 300 ] || retry=300
+  if [ "$retry" -gt 0 ] && [ "$retry" -lt "$every" ]; then echo "$retry"; else echo "$every"; fi
+}
+
 once() {
   now=$(date +%s)
   last=$(value last)
-  if [ "$1" = due ] && [ -n "$last" ] && [ $((now - last)) -lt "$every" ] && [ "$last" -le "$now" ]; then exit 0; fi
+  if [ "$1" = due ] && [ -n "$last" ] && [ $((now - last)) -lt "$(interval)" ] && [ "$last" -le "$now" ]; then exit 0; fi
   if ! mkdir "$lock" 2>/dev/null; then
     other=$(cat "$lock/pid" 2>/dev/null)
     if [ -n "$other" ] && [ "$(born "${other%%-*}")" = "${other##*-}" ]; then exit 0; fi
