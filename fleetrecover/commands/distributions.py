@@ -10,7 +10,7 @@ from fleetrecover import limits
 from fleetrecover.commands.actions import Quiet
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import DIFFERS
-from fleetrecover.commands.kubernetes import ApiServer
+from fleetrecover.commands.kubernetes import ApiServer, readiness_from_curl
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import flush_tree, node_script, quote, synced
 from fleetrecover.commands.units import SETTINGS
@@ -104,8 +104,10 @@ def readiness(unit: str, server: str, port: int) -> Probe[ApiServer]:
     script = f"""state=$(systemctl is-active -- {quote(unit)})
 if [ "$state" != active ] || [ {port} = 0 ] || ! command -v curl >/dev/null 2>&1; then echo "$state"; exit 0; fi
 cd {quote(server)}/tls || exit 1
+echo active
 curl -q --silent --noproxy '*' --max-time {limits.API_REQUEST} --cacert server-ca.crt --cert client-admin.crt \\
-  --key client-admin.key --output /dev/null --write-out 'active %{{http_code}}' https://127.0.0.1:{port}/readyz || true
+  --key client-admin.key --output /dev/null --write-out '%{{http_code}}' https://127.0.0.1:{port}/readyz
+echo " $?"
 """
 
     def parse(result: Result) -> ApiServer:
@@ -113,10 +115,10 @@ curl -q --silent --noproxy '*' --max-time {limits.API_REQUEST} --cacert server-c
         own = ("https://127.0.0.1:2379",)
         if state != "active":
             return ApiServer(own, False, _("the service {unit} is {state}", unit=unit, state=state[:20]))
-        if asked in ([], ["200"]):
+        if not asked:
             return ApiServer(own, True)
-        down = asked[0] == "000" or asked[0].startswith("5")
-        return ApiServer(own, False if down else None, _("/readyz returned HTTP {status}", status=asked[0][:3]))
+        *status, code = asked  # a curl that cannot start prints no status
+        return ApiServer(own, *readiness_from_curl(int(code), int(status[0]) if status else 0))
 
     return Probe(Command("server-ready", script, timeout=limits.PEEK + limits.API_REQUEST), parse)
 

@@ -95,7 +95,11 @@ def _readiness(values: dict[str, str]) -> tuple[bool | None, str]:
         return False, _("it is not running")
     if "unknown" in values:
         return None, values["unknown"]
-    code, status = int(values["curl"]), int(values["status"] or 0)
+    return readiness_from_curl(int(values["curl"]), int(values["status"] or 0))
+
+
+def readiness_from_curl(code: int, status: int) -> tuple[bool | None, str]:
+    """Return `ApiServer.ready` and its reason, from curl's exit code and the HTTP status of /readyz."""
     if code in _NO_RESPONSE:
         return False, _NO_RESPONSE[code]
     if code:
