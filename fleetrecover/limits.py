@@ -29,6 +29,12 @@ class Tries:
 
 CONNECT = 10.0
 """Each stage of a connection (DNS, TCP, key exchange, login), unless the inventory sets `connect_timeout`."""
+SILENT_PAUSE = 1.0
+"""Between the background attempts to reach a silent host. A host that fails sooner is tried by each request instead."""
+SILENT_RECHECK = 0.2
+"""How long a request tries a host that has been silent for a whole connection attempt, and ever since."""
+LATE_HOST = 2.0
+"""How long after the last answer a survey goes on with the hosts that have answered, while it waits for the others."""
 AGENT = 60.0
 """One reply from the SSH agent, which may wait for a touch of a hardware key or a confirmation."""
 SSH_CONFIG = 60.0

@@ -6,6 +6,7 @@ import os
 import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
+from contextlib import closing
 from dataclasses import replace
 from typing import IO, Any, TypeVar
 
@@ -13,12 +14,13 @@ from fleetrecover.commands.login_shell import SUDO, LoginShell
 from fleetrecover.errors import FleetRecoverError, SudoFailed
 from fleetrecover.language import _
 from fleetrecover.model import Command, Fleet, Host, Result
-from fleetrecover.remote import failures
+from fleetrecover.remote import failures, sockets
 from fleetrecover.remote.bulk import SMALL, RelayPipe
-from fleetrecover.remote.config.settings import TargetResolver
+from fleetrecover.remote.config.settings import Target, TargetResolver
 from fleetrecover.remote.conversation import Progress
 from fleetrecover.remote.credentials import Credentials
 from fleetrecover.remote.login_shell import LoginShells
+from fleetrecover.remote.silence import SilentHosts
 from fleetrecover.util.parsing import internal_error
 
 C = TypeVar("C", bound="Carrier")
@@ -31,6 +33,8 @@ class Carrier(ABC):
     def __init__(self, fleet: Fleet, settings: TargetResolver, credentials: Credentials | None = None) -> None:
         self._settings = settings
         self._credentials = credentials or Credentials()
+        self._timeout = fleet.ssh.connect_timeout
+        self._silent = SilentHosts(lambda host: self._is_silent(settings.target(host)))
         self._sudo_refusals: dict[str, SudoFailed] = {}
         self._shells = LoginShells(
             fleet,
@@ -43,7 +47,8 @@ class Carrier(ABC):
         if not commands:
             return []
         try:
-            return self._in_shell(host, lambda shell: self._converse(host, list(commands), shell))
+            with self._silent.request(host):
+                return self._in_shell(host, lambda shell: self._converse(host, list(commands), shell))
         except FleetRecoverError:
             raise
         except Exception as error:
@@ -116,7 +121,37 @@ class Carrier(ABC):
         return outcome[0], written
 
     def _stream(self, host: Host, command: Command, **streams: Any) -> Result:
-        return self._in_shell(host, lambda shell: self._transfer(host, command, shell, **streams))
+        with self._silent.request(host):
+            return self._in_shell(host, lambda shell: self._transfer(host, command, shell, **streams))
+
+    def _is_silent(self, target: Target) -> bool:
+        """Return whether a server gives no answer for a whole connection attempt. Nothing is sent to it."""
+        if target.proxy_command is not None and self._credentials.were_needed:
+            return False  # unknown: the ProxyCommand may need a password, and would fail a login without it
+        try:
+            if target.gateway is not None:
+                sock = self._forward(target.gateway, target)
+                if sock is None:
+                    return self._is_silent(target.gateway)
+            elif target.proxy_command is not None:
+                sock = sockets.ProxySocket(target.proxy_command)
+            else:
+                sock = sockets.connect(
+                    target.address, target.port, self._timeout, family=target.family, source=target.bind_address
+                )
+            with closing(sock):
+                if isinstance(sock, sockets.QuickSocket) and not sock.is_tunnel:
+                    return False
+                sock.settimeout(self._timeout)
+                return not sock.recv(1)
+        except ConnectionRefusedError:
+            return False
+        except OSError:
+            return True
+
+    def _forward(self, gateway: Target, target: Target) -> Any:
+        """Return a socket to a server through a jump host; None if we are not logged in to that. Raises OSError."""
+        return None
 
     def _in_shell(self, host: Host, work: Callable[[LoginShell], _T]) -> _T:
         """Do work in the host's shell. If `sudo -n` lacks a password, nothing has run, and it is done with one."""

@@ -74,7 +74,6 @@ class SshTransport(Carrier):
         super().__init__(fleet, settings or TargetResolver(fleet), credentials)
         _ensure_user_name()
         self._sleep = sleep
-        self._timeout = fleet.ssh.connect_timeout
         self._client = find_client() if bulk_client is None else bulk_client
         self._lock = threading.Lock()
         self._freed = threading.Condition(self._lock)
@@ -102,6 +101,7 @@ class SshTransport(Carrier):
 
     def close(self) -> None:
         """Drop every connection. Can be called twice; a batch that is under way ends with OutcomeUnknown."""
+        self._silent.close()
         with self._lock:
             links = [link for several in self._links.values() for link in several]
         # Those behind a gateway first.
@@ -237,6 +237,9 @@ class SshTransport(Carrier):
                 ]
             return self._links[target][0]
 
+    def _forward(self, gateway: Target, target: Target) -> paramiko.Channel | None:
+        return self._link(gateway).forward(target)
+
     def _scan(self, target: Target) -> HostKey | None:
         return self._link(target).another().shown_key()
 
@@ -324,6 +327,18 @@ class _Link:
         with suppress(HostKeyProblem), self._credentials.dialogue(batch_mode=self.target.batch_mode) as dialogue:
             self._open(Login(self.target, self._keys), gateway, dialogue, Trust())
         return self._policy.shown if self._policy is not None else None
+
+    def forward(self, target: Target) -> paramiko.Channel | None:
+        """Return a channel to a server behind this one; None if this one is not connected. Raises OSError."""
+        connection = self._connection
+        if connection is None or not self._seems_well():
+            return None
+        try:
+            return connection.transport.open_channel(
+                "direct-tcpip", (target.address, target.port), ("", 0), timeout=self._timeout
+            )
+        except (paramiko.SSHException, EOFError) as error:
+            raise OSError(str(error)) from error
 
     def connected(self) -> Connection:
         """Return the connection, made now if there is none that lives."""

@@ -110,6 +110,11 @@ class Credentials:
         if value:
             self._given[kind] = value
 
+    @property
+    def were_needed(self) -> bool:
+        """Whether any login has asked for more than a key."""
+        return any(account.kind is not SecretKind.SUDO for account in self._records.copy())
+
     def is_given(self, kind: SecretKind) -> bool:
         """Return whether a secret of this kind was given beforehand."""
         return self._given_for(kind) is not None

@@ -5,10 +5,11 @@ from __future__ import annotations
 import queue
 import threading
 import time
-from collections.abc import Callable, Iterable
-from typing import TypeVar
+from collections.abc import Callable, Iterable, Sequence
+from functools import partial
+from typing import Generic, TypeVar
 
-from fleetrecover import bounds
+from fleetrecover import bounds, limits
 from fleetrecover.errors import FormatError, OddAnswer, OutcomeUnknown, RemoteError
 from fleetrecover.language import _
 from fleetrecover.model import Host
@@ -32,12 +33,8 @@ def fan_out(
     the transport is closed.
     """
     fleet = list(hosts)
-    todo: queue.SimpleQueue[Host] = queue.SimpleQueue()
     done: queue.SimpleQueue[tuple[str, T | BaseException]] = queue.SimpleQueue()
-    for host in fleet:
-        todo.put(host)
-    for number in range(min(workers, len(fleet))):
-        threading.Thread(target=_serve, args=(todo, done, work), name=f"fan-out {number}", daemon=True).start()
+    todo = _start(fleet, work, done, workers)
     outcomes = _collect(done, len(fleet), timeout)
     if len(outcomes) < len(fleet):
         _drain(todo)
@@ -56,14 +53,63 @@ def look_at(
     An unexpected exception becomes OddAnswer, with its type and location. Writes use `fan_out`, where a bug ends the
     command.
     """
+    return fan_out(hosts, partial(_read, work), workers=workers, timeout=timeout)
 
-    def one(host: Host) -> T:
-        try:
-            return understood(_("its response"), lambda: work(host))
-        except FormatError as error:
-            raise OddAnswer.of(host.name, error) from error
 
-    return fan_out(hosts, one, workers=workers, timeout=timeout)
+class Lookout(Generic[T]):
+    """Runs read-only work like `look_at`, but returns without the hosts that are late. Their work goes on."""
+
+    def __init__(self) -> None:
+        self._done: queue.SimpleQueue[tuple[str, T | BaseException]] = queue.SimpleQueue()
+        self._late: list[Host] = []
+        self._outcomes: dict[str, T | BaseException] = {}
+        self._waits_for_all = False
+
+    def look_at(self, hosts: Sequence[Host], work: Callable[[Host], T]) -> dict[str, T | RemoteError]:
+        """Return the outcomes that came in time. For a host that was late before, it is that of the earlier work."""
+        asked = [host for host in hosts if host not in self._late]
+        _start(asked, partial(_read, work), self._done, WORKERS)
+        outcomes, self._outcomes = self._outcomes, {}
+        while any(host.name not in outcomes for host in asked):
+            has_answer = any(not isinstance(outcome, BaseException) for outcome in outcomes.values())
+            may_go_on = has_answer and not self._waits_for_all
+            received = _collect(self._done, 1, limits.LATE_HOST if may_go_on else bounds.LOOK)
+            if not received:
+                if not may_go_on:
+                    return _judge(list(hosts), outcomes, bounds.LOOK)
+                break
+            outcomes |= received
+        self._late = [host for host in hosts if host.name not in outcomes]
+        return _judge([host for host in hosts if host.name in outcomes], outcomes, None)
+
+    def await_late(self) -> dict[str, T | RemoteError]:
+        """Wait for the late hosts, and return their outcomes. From now on, `look_at` waits for every host."""
+        self._waits_for_all = True
+        judged = _judge(self._late, _collect(self._done, len(self._late), bounds.LOOK), bounds.LOOK)
+        self._outcomes = dict(judged)
+        return judged
+
+
+def _read(work: Callable[[Host], T], host: Host) -> T:
+    try:
+        return understood(_("its response"), lambda: work(host))
+    except FormatError as error:
+        raise OddAnswer.of(host.name, error) from error
+
+
+def _start(
+    hosts: Sequence[Host],
+    work: Callable[[Host], T],
+    done: queue.SimpleQueue[tuple[str, T | BaseException]],
+    workers: int,
+) -> queue.SimpleQueue[Host]:
+    """Start the threads that put each host's outcome into `done`. Return the queue of the hosts that wait for one."""
+    todo: queue.SimpleQueue[Host] = queue.SimpleQueue()
+    for host in hosts:
+        todo.put(host)
+    for number in range(min(workers, len(hosts))):
+        threading.Thread(target=_serve, args=(todo, done, work), name=f"fan-out {number}", daemon=True).start()
+    return todo
 
 
 def _serve(

@@ -40,6 +40,7 @@ from fleetrecover.remote.conversation import Conversation, ShellGone, no_start, 
 from fleetrecover.remote.credentials import Credentials, Dialogue
 from fleetrecover.remote.host_keys import HostKeys
 from fleetrecover.remote.known_hosts import HostKey
+from fleetrecover.remote.sockets import ProxySocket
 from fleetrecover.remote.sudo import start_process
 
 _AT_ONCE = 4
@@ -157,13 +158,13 @@ class OpenSshTransport(Carrier):
                 hint=_("install the OpenSSH client, or remove the line"),
             )
         self._sleep = sleep
-        self._timeout = fleet.ssh.connect_timeout
         self._lock = threading.Lock()
         self._directory: Path | None = None
         self._masters: dict[Target, _Master] = {}
 
     def close(self) -> None:
         """Drop every connection, and remove the sockets. Can be called twice."""
+        self._silent.close()
         with self._lock:
             masters, self._masters = list(self._masters.values()), {}
             directory, self._directory = self._directory, None
@@ -208,6 +209,12 @@ class OpenSshTransport(Carrier):
                 else:
                     wire.finish()
                 return results
+
+    def _forward(self, gateway: Target, target: Target) -> ProxySocket | None:
+        master = self._masters.get(gateway)
+        if master is None or not master.lives:
+            return None
+        return ProxySocket(master.forward_command(target))
 
     def _master(self, target: Target) -> _Master:
         """Return the connection to a server, not made yet; it is the one that those behind it share."""
@@ -517,12 +524,15 @@ class _Master:
         if self._gateway is None:
             return ""
         try:
-            socket = self._gateway.connected()
+            self._gateway.connected()
         except RemoteError as error:
             raise type(error)(self.target.label, _("its {damage}", damage=error.message), hint=error.hint) from error
-        address = f"[{self.target.address}]" if ":" in self.target.address else self.target.address
-        argv = session_argv(self._client, self._gateway.target, socket, forward=f"{address}:{self.target.port}")
-        return shlex.join(argv).replace("%", "%%")
+        return self._gateway.forward_command(self.target).replace("%", "%%")
+
+    def forward_command(self, target: Target) -> str:
+        """Return the command that connects its standard input and output to a server behind this one."""
+        address = f"[{target.address}]" if ":" in target.address else target.address
+        return shlex.join(session_argv(self._client, self.target, self._socket, forward=f"{address}:{target.port}"))
 
     def _end(self) -> None:
         """End the process and what it has started, and remove its socket."""

@@ -18,6 +18,7 @@ from typing import Any
 from fleetrecover import limits
 from fleetrecover.cluster.host_names import with_local_host_names
 from fleetrecover.cluster.instances import derived_instance, own_of
+from fleetrecover.cluster.leaders import followers
 from fleetrecover.cluster.members import peer_addresses
 from fleetrecover.cluster.run_data import adopted, evidence_backup
 from fleetrecover.commands import evidence, node_programs, probes
@@ -49,6 +50,7 @@ from fleetrecover.facts import (
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, ReportingTransport, Result, Transport
 from fleetrecover.remote import look_at
+from fleetrecover.remote.fanout import Lookout
 from fleetrecover.runtime import Listed, across_hosts, runtime_of, starters, wanted_name
 from fleetrecover.survey.addresses import with_etcd_addresses
 from fleetrecover.survey.binaries import read_binaries
@@ -114,14 +116,36 @@ def _take(
     sleep: Callable[[float], None] = time.sleep,
     clock: Callable[[], float] = time.monotonic,
 ) -> Survey:
-    survey = _complete(fleet, transport, logs, memory)
-    if not logs:
+    """Survey the hosts that answer while the others are waited for, and start over if one of those answers too."""
+    lookout: Lookout[NodeFacts] = Lookout()
+
+    def read() -> Survey:
+        return _complete(fleet, transport, logs, memory, lookout)
+
+    def read_settled() -> Survey:
+        return _after_election(read, transport, sleep, clock) if logs else read()
+
+    survey = read_settled()
+    late = {name: _row(fleet.host(name), found, None) for name, found in lookout.await_late().items()}
+    if not late:
         return survey
+    # A member that still named a lost leader has had the time to notice.
+    if any(node.reachable for node in late.values()) or followers(survey):
+        return read_settled()
+    nodes = (replace(node, problem=late[node.name].problem) if node.name in late else node for node in survey.nodes)
+    return replace(survey, nodes=tuple(nodes))
+
+
+def _after_election(
+    read: Callable[[], Survey], transport: Transport, sleep: Callable[[float], None], clock: Callable[[], float]
+) -> Survey:
+    """Return the survey that `read` takes, once members that may be electing a leader have had the time for it."""
+    survey = read()
     from fleetrecover.survivor.evidence import may_be_electing  # noqa: PLC0415 - imported while the nodes answer
 
     if not survey.healthy and any(map(_read_timed_out, survey.nodes)):
         # A member names its leader before the read. If the quorum was only just lost, it has noticed by now.
-        survey = _complete(fleet, transport, logs, memory)
+        survey = read()
     electing = may_be_electing(survey)
     young = frozenset() if electing else just_started(survey)
     if not electing and not young:
@@ -130,7 +154,7 @@ def _take(
     longest = limits.JUST_STARTED if young else limits.LONGEST_ELECTIONS
     most = min(longest, limits.ELECTIONS * max(elections, default=1000) / 1000 + 1)
     deadline = clock() + most
-    given = young or {node.name for node in survey.nodes if running_container(fleet, node)}
+    given = young or {node.name for node in survey.nodes if running_container(survey.fleet, node)}
     with _told(transport, sorted(given), most):
         while clock() < deadline:
             sleep(limits.ELECTION_PAUSE)
@@ -140,12 +164,13 @@ def _take(
         else:
             if not any(_may_have_exited(survey.node(name)) for name in given):
                 return survey
-    return _complete(fleet, transport, logs, memory)
+    return read()
 
 
-def _complete(fleet: Fleet, transport: Transport, logs: bool, memory: ReadCache) -> Survey:
+def _complete(fleet: Fleet, transport: Transport, logs: bool, memory: ReadCache, lookout: Lookout[NodeFacts]) -> Survey:
     """Read every node, and then what depends on the facts of the others."""
-    survey = with_etcd_users(with_etcd_addresses(_look(fleet, transport, logs, memory), transport), transport)
+    survey = _look(fleet, transport, logs, memory, lookout)
+    survey = with_etcd_users(with_etcd_addresses(survey, transport), transport)
     return _with_donors(_with_future_instances(survey, transport), transport) if logs else survey
 
 
@@ -231,13 +256,13 @@ def _ask_again(survey: Survey, transport: Transport, only: Set[str] | None = Non
     return replace(survey, nodes=tuple(fresh.get(node.name, node) for node in survey.nodes))
 
 
-def _look(fleet: Fleet, transport: Transport, logs: bool, memory: ReadCache) -> Survey:
+def _look(fleet: Fleet, transport: Transport, logs: bool, memory: ReadCache, lookout: Lookout[NodeFacts]) -> Survey:
     readers = {host.name: memory.reader(host, transport) for host in fleet.hosts}
 
     def begin(host: Host) -> NodeFacts:
         return _first_look(fleet, readers[host.name], memory, logs=logs)
 
-    first = look_at(fleet.hosts, begin)
+    first = lookout.look_at(fleet.hosts, begin)
     looked = _without_other_clusters(fleet, [node for node in first.values() if isinstance(node, NodeFacts)])
     default = next(
         (places for node in looked.values() if (places := _places(fleet, node)) is not None), (DEFAULT_DATA, "")
@@ -276,7 +301,7 @@ def _look(fleet: Fleet, transport: Transport, logs: bool, memory: ReadCache) -> 
         second |= read_again(
             fleet, seen, lambda early: look_at([host for host in fleet.hosts if host.name in early], further)
         )
-    nodes = [_row(host, second.get(host.name, first[host.name]), looked.get(host.name)) for host in fleet.hosts]
+    nodes = [_row(host, second.get(host.name, first.get(host.name)), looked.get(host.name)) for host in fleet.hosts]
     return with_local_host_names(Survey(fleet, tuple(nodes), now(), binaries=read_binaries(fleet.etcd.binaries)))
 
 
@@ -328,10 +353,12 @@ def read_early(fleet: Fleet, nodes: Iterable[NodeFacts], rounds: Mapping[str, in
     return frozenset(node.name for node, log in read if running_container(fleet, node) and lags(node, log))
 
 
-def _row(host: Host, found: NodeFacts | RemoteError, looked: NodeFacts | None) -> NodeFacts:
+def _row(host: Host, found: NodeFacts | RemoteError | None, looked: NodeFacts | None) -> NodeFacts:
     """Return the node's facts. A node with unparsable or oversized output counts as reachable and keeps its earlier
-    facts.
+    facts. `found` is None for a host that is still waited for.
     """
+    if found is None:
+        return NodeFacts(host, reachable=False)
     if isinstance(found, NodeFacts):
         return found
     problem = Problem(found.kind, found.message, found.hint)

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from itertools import count
 
 import pytest
 
+from fleetrecover import limits
 from fleetrecover.cluster.run_data import backup_is_evidence
 from fleetrecover.commands.probes import WalFile
-from fleetrecover.errors import FormatError, RemoteError
+from fleetrecover.errors import FormatError, RemoteError, Unreachable
 from fleetrecover.facts import AWAITS_QUORUM, RESET, RESTORE, NodeFacts, Problem, RunDir, RunManifest
 from fleetrecover.model import Fleet, Host
 from fleetrecover.survey import collect
@@ -195,3 +197,24 @@ def test_a_database_that_grew_after_it_was_listed_is_not_cut_off(tmp_path) -> No
     path.write_bytes(data[:20480])
     with pytest.raises(FormatError, match="the file has 20480 bytes"):
         read_remote_db(reader, WalFile(str(path), 20480))
+
+
+@pytest.mark.parametrize("answers", [False, True])
+def test_a_host_is_read_to_the_end_while_another_is_waited_for(monkeypatch, answers):
+    monkeypatch.setattr(limits, "LATE_HOST", 0.01)
+    read, waits = threading.Event(), []
+
+    class Late(FakeTransport):
+        def batch(self, host, commands):
+            if (host.name, commands[0].name) == ("etcd2", "machine"):
+                waits.append(read.wait(60))
+                if not answers:
+                    raise Unreachable(host.name, "timed out")
+            return super().batch(host, commands)
+
+    transport = Late({"etcd1": sound(1) | {"peer-ports": lambda *_: read.set() or ""}, "etcd2": sound(2)})
+    one, two = take_survey(Fleet("prod", (Host("etcd1", "10.0.0.1"), Host("etcd2", "10.0.0.2"))), transport).nodes
+    assert waits == [True]
+    assert one.data is not None
+    assert (two.reachable, two.data is not None) == (answers, answers)
+    assert two.problem == (None if answers else Problem("unreachable", "etcd2: timed out", None))

@@ -1,0 +1,88 @@
+"""Wait for a silent host once. After that it is tried in the background, and requests fail at once until it answers."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+
+from fleetrecover import limits
+from fleetrecover.errors import Unreachable
+from fleetrecover.model import Host
+
+
+@dataclass(frozen=True)
+class _Silence:
+    """The error that a wait for a host ended with. `ended` is set once it no longer stands for the host."""
+
+    error: Unreachable
+    ended: threading.Event = field(default_factory=threading.Event)
+
+
+class SilentHosts:
+    """The hosts that one command has waited for in vain. Thread-safe.
+
+    `is_silent` tries a host for a whole connection timeout. It must not log in, so that it never costs a password.
+    """
+
+    def __init__(self, is_silent: Callable[[Host], bool], clock: Callable[[], float] = time.monotonic) -> None:
+        self._is_silent = is_silent
+        self._clock = clock
+        self._lock = threading.Lock()
+        self._hosts: dict[Host, _Silence] = {}
+        self._closed = False
+
+    @contextmanager
+    def request(self, host: Host) -> Iterator[None]:
+        """Enclose a request to a host. Raises the earlier Unreachable instead if the host has been silent ever since."""
+        self._raise_if_silent(host)
+        begun = self._clock()
+        try:
+            yield
+        except Unreachable as error:
+            # An attempt that fails at once is cheap to repeat.
+            if self._clock() - begun >= limits.SILENT_PAUSE:
+                self._watch(host, error)
+            raise
+
+    def close(self) -> None:
+        """Stop trying."""
+        with self._lock:
+            self._closed = True
+            for silence in self._hosts.values():
+                silence.ended.set()
+
+    def _raise_if_silent(self, host: Host) -> None:
+        silence = self._hosts.get(host)
+        if silence is None or silence.ended.is_set():
+            return
+        # TCP backs off for seconds, so the attempt in the background can miss a host that has only just come up.
+        # See test_a_host_that_came_up_during_a_background_attempt_is_reached.
+        threading.Thread(target=self._try, args=(host, silence), name=f"try {host.name}", daemon=True).start()
+        if not silence.ended.wait(limits.SILENT_RECHECK):
+            raise Unreachable(silence.error.host, silence.error.reason, hint=silence.error.hint)
+
+    def _watch(self, host: Host, error: Unreachable) -> None:
+        silence = _Silence(error)
+        with self._lock:
+            earlier = self._hosts.get(host)
+            if self._closed or (earlier is not None and not earlier.ended.is_set()):
+                return
+            self._hosts[host] = silence
+
+        def keep_trying() -> None:
+            while not silence.ended.is_set():
+                self._try(host, silence)
+                silence.ended.wait(limits.SILENT_PAUSE)
+
+        threading.Thread(target=keep_trying, name=f"watch {host.name}", daemon=True).start()
+
+    def _try(self, host: Host, silence: _Silence) -> None:
+        silent = False  # an attempt that breaks has seen nothing, so the next request looks for itself
+        try:
+            silent = self._is_silent(host)
+        finally:
+            if not silent:
+                silence.ended.set()
