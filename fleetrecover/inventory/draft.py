@@ -34,7 +34,11 @@ class HostRow:
 
 @dataclass(frozen=True)
 class Draft:
-    """A draft inventory. `notes` are for the operator who reviews it."""
+    """A draft inventory. `notes` are for the operator who reviews it.
+
+    `candidates` are hosts that may belong to the cluster, and are written as comments. `snapshot` is the one to restore if
+    the queried host has nothing else.
+    """
 
     cluster: str
     rows: tuple[HostRow, ...]
@@ -42,9 +46,11 @@ class Draft:
     etcd: Mapping[str, Any] = field(default_factory=dict)
     notes: tuple[str, ...] = ()
     s3: Mapping[str, Any] = field(default_factory=dict)
+    candidates: tuple[HostRow, ...] = field(default=(), kw_only=True)
+    snapshot: str = field(default="", kw_only=True)
 
 
-_KUBEADM_SNAPSHOTS = "/var/backups/etcd"
+KUBEADM_SNAPSHOTS = "/var/backups/etcd"
 """kubeadm has no snapshot directory of its own, and RKE's would be out of place."""
 
 
@@ -62,7 +68,7 @@ def shared(draft: Draft) -> Draft:
     if len({row.runtime for row in rows}) == 1 and rows[0].runtime is not None:
         etcd["runtime"], rows = rows[0].runtime, tuple(replace(row, runtime=None) for row in rows)
     if etcd.get("runtime") == "static-pod" and "snapshots" not in etcd:
-        etcd["snapshots"] = _KUBEADM_SNAPSHOTS
+        etcd["snapshots"] = KUBEADM_SNAPSHOTS
         notes.append(_("if you already save snapshots in another directory, set it as `snapshots` under [etcd]"))
     notes += _login_notes(rows, ssh, needs_root=etcd.get("runtime") in ("static-pod", "systemd"))
     return replace(draft, ssh=ssh, etcd=etcd, rows=rows, notes=tuple(notes))
@@ -94,15 +100,21 @@ def render(draft: Draft, source: Path) -> str:
         if table:
             lines += [formatted("[{}]", title), *(f"{key} = {_value(value)}" for key, value in table.items()), ""]
     for row in draft.rows:
-        lines.append("[[hosts]]")
-        for key in HostRow.__dataclass_fields__:
-            value = getattr(row, key)
-            if value is not None:
-                lines.append(f"{key} = {_value(value)}")
-        lines.append("")
+        lines += [*_host_table(row), ""]
+    for row in draft.candidates:
+        lines += [*(f"# {line}" for line in _host_table(row)), ""]
     text = "\n".join(lines)
     parse_fleet(text, source)
     return text
+
+
+def _host_table(row: HostRow) -> list[str]:
+    lines = ["[[hosts]]"]
+    for key in HostRow.__dataclass_fields__:
+        value = getattr(row, key)
+        if value is not None:
+            lines.append(f"{key} = {_value(value)}")
+    return lines
 
 
 def _value(value: Any) -> str:

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
-from fleetrecover.cluster.members import host_of_url
+from fleetrecover.cluster.members import host_of_url, own_id
 from fleetrecover.errors import InputError
+from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import NodeFacts
 from fleetrecover.inventory.draft import Draft, HostRow, unique_name
 from fleetrecover.language import _, joined
@@ -18,7 +19,8 @@ _THIS_HOST = ("localhost", "127.0.0.1", "::1", "0.0.0.0")
 def from_node(node: NodeFacts, cluster: str) -> Draft:
     """Draft from the node's member list, or else its WAL, or else its `--initial-cluster`.
 
-    Raises InputError if none of them names a member.
+    The node itself is always taken, and hosts that only its flags name become comments. Raises InputError if it shows
+    no member.
     """
     found, origin = _members(node)
     if not found:
@@ -31,18 +33,91 @@ def from_node(node: NodeFacts, cluster: str) -> Draft:
         )
     rows: list[HostRow] = []
     names: set[str] = set()
+    has_own_row = False
     for name, address in found:
         is_unnamed = name == "default" and len(found) == 1  # etcd's own default
         label = node.hostname if is_unnamed else name.removeprefix("etcd-")
         row = HostRow(unique_name(label or address, names), address)
-        if len(found) == 1 or _same(node, address):
+        if _same(node, address) or (len(found) == 1 and not _was_removed(node)):
             row = _on_this_host(node, row)
+            has_own_row = True
         rows.append(row)
-    notes = [_("members read on {address} from {origin}", address=node.host.address, origin=origin)]
+    notes = [
+        _("{hosts}: read on {address} from {origin}", hosts=_named(rows), address=node.host.address, origin=origin)
+    ]
     if any(row.address != node.host.address for row in rows):
         notes.append(_("the addresses are etcd's peer addresses. Check that SSH can reach them"))
-    ssh = {key: value for key in ("user", "port") if (value := getattr(node.host, key)) is not None}
-    return Draft(cluster, tuple(rows), ssh=ssh, notes=tuple(notes))
+    draft = Draft(cluster, tuple(rows), ssh=_login(node), notes=tuple(notes))
+    if not has_own_row:
+        draft = _with_given_host(draft, node)
+    for container in node.containers:
+        if container.config is not None:
+            named = _addresses(container.config.initial_cluster.items())
+            draft = _with_candidates(draft, node, named, _("--initial-cluster of {name}", name=container.name))
+    return draft
+
+
+def from_snapshot(node: NodeFacts, cluster: str, snapshot: str, members: Sequence[Member]) -> Draft:
+    """Draft the inventory of a node that has no etcd, but a snapshot. That snapshot's members become comments."""
+    row = HostRow(unique_name(node.hostname or node.host.address, set()), node.host.address)
+    note = _("{host}: given with --from. It has no etcd data, but the snapshot {name}", host=row.name, name=snapshot)
+    draft = Draft(cluster, (row,), ssh=_login(node), notes=(note,), snapshot=snapshot)
+    named = _addresses((member.name, member.peer_urls) for member in members)
+    return _with_candidates(draft, node, named, _("snapshot {name}", name=snapshot))
+
+
+def _login(node: NodeFacts) -> dict[str, object]:
+    return {key: value for key in ("user", "port") if (value := getattr(node.host, key)) is not None}
+
+
+def _named(rows: Iterable[HostRow]) -> str:
+    return ", ".join(f"{row.name} ({row.address})" for row in rows)
+
+
+def _member_ids(node: NodeFacts) -> set[int]:
+    if node.members:
+        return {member.id for member in node.members}
+    return {member.id for member in node.log.configuration.members} if node.log is not None else set()
+
+
+def _was_removed(node: NodeFacts) -> bool:
+    """Return whether the node's own member is known, and is missing from the members that it lists."""
+    ids = _member_ids(node)
+    return bool(ids) and own_id(node) not in (None, *ids)
+
+
+def _with_given_host(draft: Draft, node: NodeFacts) -> Draft:
+    """Add the queried host, whose address no member has."""
+    name = unique_name(node.hostname or node.host.address, {row.name for row in draft.rows})
+    row = HostRow(name, node.host.address)
+    if own_id(node) in _member_ids(node):  # probably a second address, and one machine must not be listed twice
+        note = _(
+            "{host}: given with --from. It has the data of a member above, so it is written as a comment. "
+            "If SSH cannot reach that member, use this address for it",
+            host=_named([row]),
+        )
+        return replace(draft, candidates=(row,), notes=(*draft.notes, note))
+    note = _("{host}: given with --from, but not among those members", host=_named([row]))
+    return replace(draft, rows=(*draft.rows, row), notes=(*draft.notes, note))
+
+
+def _with_candidates(draft: Draft, node: NodeFacts, named: Sequence[tuple[str, str]], origin: str) -> Draft:
+    """Add as comments the hosts that the draft lacks. As a host, one that is long gone would block a recovery."""
+    listed = (*draft.rows, *draft.candidates)
+    names = {row.name for row in listed}
+    addresses = {address for row in listed for address in (row.address, row.etcd_address)}
+    rows = []
+    for name, address in named:
+        if address not in addresses and not _same(node, address):
+            rows.append(HostRow(unique_name(name.removeprefix("etcd-"), names), address))
+    if not rows:
+        return draft
+    note = _(
+        "{hosts}: named only by {origin}, so written as a comment. Uncomment a host that belongs to the cluster",
+        hosts=_named(rows),
+        origin=origin,
+    )
+    return replace(draft, candidates=(*draft.candidates, *rows), notes=(*draft.notes, note))
 
 
 def _on_this_host(node: NodeFacts, row: HostRow) -> HostRow:

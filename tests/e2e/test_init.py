@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 import subprocess
 import sys
 import tomllib
@@ -15,6 +16,7 @@ from fleetrecover.lab.layout import UNITS
 from fleetrecover.lab.system import wait_until
 from tests.e2e.conftest import Fleet
 from tests.e2e.newcomer import newcomer_fixture  # noqa: F401 - a fixture
+from tests.terminal import commands_in
 
 pytestmark = pytest.mark.lab
 
@@ -189,3 +191,19 @@ def test_a_control_planes_stopped_etcd_comes_before_an_applications(newcomer):
     await_wal(lab, "/srv/gateway")
     assert "another etcd on this host: container gateway-etcd" in draft(operator).text
     assert written(operator)["etcd"]["runtime"] == "static-pod"
+
+
+@pytest.mark.slow
+def test_a_node_with_only_a_snapshot_gets_an_inventory_and_the_command_that_restores_it(fleet: Fleet, tmp_path: Path):
+    lab, tool = fleet(1)
+    keys = lab.client().fill("/k/", 5)
+    assert tool.run("snapshot", "save", "nightly").code == 0
+    lab.remove_etcd("etcd1")
+    lab.wipe("etcd1")
+    made = str(tmp_path / "hosts.toml")
+    done = init(lab, tmp_path, "init", "--from", lab.state.hosts[0].address, "-o", made, "--cluster", "prod")
+    assert done.returncode == 0 and "the snapshot nightly" in done.stderr, done.stderr
+    restore = shlex.split(commands_in(done.stderr)[-1])[1:]
+    restored = init(lab, tmp_path, *restore, "--inventory", made, "--yes", "prod")
+    assert restored.returncode == 0, restored.stderr
+    assert set(lab.client().keys("/k/")) == set(keys)

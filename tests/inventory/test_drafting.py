@@ -139,13 +139,20 @@ class TestNodes:
         ]
         assert draft.ssh == {"user": "core"}
 
+    def test_the_given_host_is_taken_although_it_is_no_member(self) -> None:
+        members = tuple(LiveMember(n, f"node{n}", (f"https://10.0.0.{n}:2380",), (), False) for n in (1, 2))
+        draft = from_node(NodeFacts(Host("node", "10.0.0.3"), True, hostname="node3", members=members), "etcd")
+        assert [row.address for row in draft.rows] == ["10.0.0.1", "10.0.0.2", "10.0.0.3"]
+        assert draft.notes[0] == "node1 (10.0.0.1), node2 (10.0.0.2): read on 10.0.0.3 from etcd's member list"
+        assert draft.notes[-1].startswith("node3 (10.0.0.3): given with --from")
+
     def test_a_node_that_knows_nothing(self) -> None:
         with pytest.raises(InputError, match="found no etcd members"):
             from_node(NodeFacts(Host("node", "10.0.0.1"), True), "etcd")
 
     def test_odd_names_become_safe_and_stay_apart(self) -> None:
         node = NodeFacts(
-            Host("node", "h"),
+            Host("node", "10.0.0.1"),
             True,
             members=tuple(LiveMember(n, "a b", (f"https://10.0.0.{n}:2380",), (), False) for n in (1, 2)),
         )

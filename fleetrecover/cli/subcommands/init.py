@@ -19,9 +19,11 @@ from fleetrecover.language import _, counted, formatted, joined
 if TYPE_CHECKING:
     from fleetrecover.facts import NodeFacts, Server, Survey
     from fleetrecover.inventory.draft import Draft
+    from fleetrecover.model import Transport
 
 app = typer.Typer()
 
+_INSPECTED_SNAPSHOTS = 3
 FILE_ENDS = (".yml", ".yaml", ".json", ".rkestate", ".ini", ".cfg", ".toml")
 TARGET = re.compile(
     r"(?:(?P<user>[^\s@:]+)@)?(?:\[(?P<six>[^\]\s]+)\]|(?P<host>[^\s@:\[\]/-][^\s@:\[\]/]*))(?::(?P<port>\d{1,5}))?"
@@ -109,6 +111,9 @@ def _tell(draft: Draft, where: str) -> None:
     for note in draft.notes:
         say(formatted("  {}", note))
     say(_("Next: review it, then run `fleetrecover diagnose`."))
+    if draft.snapshot:
+        restore = shlex.join(("fleetrecover", "snapshot", "restore", draft.snapshot))
+        say(_("If no other host has the cluster's data, `{restore}` restores the snapshot.", restore=restore))
 
 
 def _hosts(draft: Draft) -> str:
@@ -182,6 +187,7 @@ def _ask(origin: str, output: Path, cluster: str | None, login: _Login) -> Draft
     say_wait(_("querying {origin} …", origin=origin))
     with connected(fleet, ["node"]) as transport:
         search = find_etcd(fleet, transport)
+        of_snapshot = _snapshot_draft(search.survey, transport)
     survey, node = search.survey, search.survey.nodes[0]
     if node.problem is not None:
         raise not_reached(origin, node)
@@ -192,12 +198,18 @@ def _ask(origin: str, output: Path, cluster: str | None, login: _Login) -> Draft
     except InputError as error:
         if unsupported:
             raise InputError(unsupported[0]) from error
-        hint = error.hint
-        if not login.sudo and node.data is not None and node.data.who and not node.data.who.endswith(ROOT):
-            hint = _("the login user is not root. Try `{command}`", command=_with_sudo(origin, output, cluster, login))
-        raise InputError(
-            _found_nothing(survey, search.places) if search.places else error.message, hint=hint
-        ) from error
+        if of_snapshot is None:
+            hint = error.hint
+            if not login.sudo and node.data is not None and node.data.who and not node.data.who.endswith(ROOT):
+                hint = _(
+                    "the login user is not root. Try `{command}`", command=_with_sudo(origin, output, cluster, login)
+                )
+            raise InputError(
+                _found_nothing(survey, search.places) if search.places else error.message, hint=hint
+            ) from error
+        draft = of_snapshot
+    if of_snapshot is not None:
+        draft = replace(draft, etcd=of_snapshot.etcd, snapshot=of_snapshot.snapshot)
     if search.unmanaged:
         # With any inventory, `diagnose` would look at another directory and call this member empty.
         raise InputError(
@@ -217,6 +229,28 @@ def _ask(origin: str, output: Path, cluster: str | None, login: _Login) -> Draft
     return _with_runtime(replace(draft, ssh={**draft.ssh, **login.table}), survey)
 
 
+def _snapshot_draft(survey: Survey, transport: Transport) -> Draft | None:
+    """Draft from the latest snapshot in a usual directory; None if the host has none, or may have data."""
+    from fleetrecover.cluster.instances import own_container
+    from fleetrecover.inventory.draft import KUBEADM_SNAPSHOTS
+    from fleetrecover.inventory.from_node import from_snapshot
+    from fleetrecover.snapshots.catalogue import SnapshotState
+    from fleetrecover.snapshots.listing import list_snapshots
+
+    fleet, node = survey.fleet, survey.nodes[0]
+    if node.data is None or node.data.forbidden or node.has_member or node.members:
+        return None
+    own = own_container(survey, node)
+    directories = [own.server.snapshots] if own and own.server else [fleet.etcd.snapshots, KUBEADM_SNAPSHOTS]
+    for directory in directories:
+        there = replace(fleet, etcd=replace(fleet.etcd, snapshots=directory))
+        for row in list_snapshots(there, transport, newest=_INSPECTED_SNAPSHOTS).rows:
+            if row.state in (SnapshotState.WHOLE, SnapshotState.UNCHECKED):
+                draft = from_snapshot(node, fleet.cluster, row.first.name, row.first.members)
+                return replace(draft, etcd={"snapshots": directory})
+    return None
+
+
 def _found_nothing(survey: Survey, places: tuple[str, ...]) -> str:
     """Return the message for a host whose etcd was not found, with one line for each place that was searched."""
     lines = (formatted("\n  {}", place) for place in places)
@@ -230,7 +264,7 @@ def _with_runtime(draft: Draft, survey: Survey) -> Draft:
 
     found, default = survey.fleet.etcd, EtcdSettings()
     own = own_container(survey, survey.nodes[0])
-    etcd = {}
+    etcd = dict(draft.etcd)
     if found.runtime != default.runtime:
         etcd["runtime"] = found.runtime
     if found.container != default.container:
