@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import replace
@@ -18,12 +19,15 @@ from fleetrecover.commands import actions, probes, space
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.etcdctl import REFUSED, UNHEALTHY, Etcdctl
 from fleetrecover.diagnosis.advice import to_give_url
+from fleetrecover.diagnosis.quota import KeyUsage, quota_advice
 from fleetrecover.diagnosis.rules.reachability import disconnected_voter_advice
 from fleetrecover.errors import CommandFailed, FormatError, RemoteError
 from fleetrecover.etcd.etcdctl import parse_member_add
 from fleetrecover.etcd.membership import Member, hex_id
 from fleetrecover.language import _
 from fleetrecover.remote import MEMBER_ADD_POLICY, PROMOTE_POLICY, Policy
+from fleetrecover.survey.collect import take_survey
+from fleetrecover.survey.live import RunningMember
 from fleetrecover.survey.wal import read_remote_log
 
 
@@ -158,11 +162,37 @@ def free_space(driver: Driver, step: s.FreeSpace) -> str:
                 quota=step.quota / 1e6,
             ),
             exit_code=0,
-            hint=_("delete keys or raise --quota-backend-bytes, then run the same command again"),
+            hint=_full_quota_advice(driver, step.node, size),
         )
     if step.last:
         disarm(driver, step, ctl)
     return _("{size:,.0f} MB", size=size / 1e6)
+
+
+def _full_quota_advice(driver: Driver, name: str, size: int) -> str:
+    driver.events.note(_("{node}: reading the keys to see what fills the quota", node=name))
+    survey = take_survey(driver.survey.fleet, driver.transport, logs=False)  # this run may have started the members
+    node = survey.node(name)
+    return quota_advice(survey, node, size, _key_usage(RunningMember(survey, driver.transport, node)))
+
+
+def _key_usage(member: RunningMember) -> KeyUsage:
+    """Measure a member's keys, for a limited time: writes fail until the operator has seen the advice."""
+    if member.node.status is None:
+        return KeyUsage(problem=_("etcd is not responding"))
+    usage, last = KeyUsage(), b""
+    deadline = time.monotonic() + limits.LISTING
+    try:
+        for key, stored in member.contents():
+            if key > last:  # the pages overlap
+                usage.add(key, stored.value)
+                last = key
+            if time.monotonic() > deadline:
+                usage.problem = _("reading was stopped after {seconds:.0f} s", seconds=limits.LISTING)
+                break
+    except (FormatError, RemoteError) as error:
+        usage.problem = error.message
+    return usage
 
 
 def add_member(driver: Driver, step: s.AddMember) -> str:

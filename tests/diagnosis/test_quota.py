@@ -1,0 +1,28 @@
+"""The advice for a quota that current keys fill."""
+
+from fleetrecover.diagnosis.quota import KeyUsage, quota_advice
+from tests.survey.test_verify import seen
+
+
+def advice(usage):
+    survey = seen(dict.fromkeys(("n1", "n2", "n3"), 41))
+    return quota_advice(survey, survey.nodes[0], 2 << 30, usage)
+
+
+def test_the_largest_prefix_comes_first_and_the_command_chooses_none():
+    usage = KeyUsage()
+    for number in range(3):
+        usage.add(b"/registry/events/shop/%d" % number, bytes(100_000))
+    usage.add(b"/registry/secrets/shop/db", bytes(900_000))
+    text = advice(usage)
+    assert text.splitlines()[1:3] == ["  /registry/secrets/: 1 key, 0.9 MB", "  /registry/events/: 3 keys, 0.3 MB"]
+    assert "del --prefix PREFIX" in text and text.count(f"--quota-backend-bytes={4 << 30}") == 3
+
+
+def test_keys_that_were_not_read_are_reported_and_both_ways_out_remain():
+    usage = KeyUsage(problem="timeout")
+    text = advice(usage)
+    assert text.startswith("The keys could not be listed: timeout")
+    assert "raise the quota" in text and "del --prefix" in text
+    usage.add(b"/a/b", b"")
+    assert "only the first 1 key: timeout" in advice(usage)
