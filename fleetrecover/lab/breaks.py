@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from fleetrecover.errors import InputError
 from fleetrecover.lab import damage
 from fleetrecover.lab import host as hosts
-from fleetrecover.lab.layout import PODS, UNITS
+from fleetrecover.lab.layout import DOCKER, PODS, UNITS
 from fleetrecover.lab.system import wait_until
 from fleetrecover.language import _
 
@@ -23,7 +23,7 @@ DATA = "/var/lib/etcd"
 OLDER = "/var/lib/lab-older"
 """Where `older` stores its copy, outside the directories that a recovery inspects."""
 AUTHORITY = {
-    "docker": "/etc/kubernetes/ssl/kube-ca.pem",
+    **dict.fromkeys(DOCKER, "/etc/kubernetes/ssl/kube-ca.pem"),
     "systemd": "/etc/ssl/etcd/ssl/ca.pem",
     **dict.fromkeys(PODS, "/etc/kubernetes/pki/etcd/ca.crt"),
 }

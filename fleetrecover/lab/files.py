@@ -7,11 +7,19 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from fleetrecover.lab.layout import BINDS, MARK, UNITS, HostSpec, LabState
+from fleetrecover.lab.layout import BINDS, DOCKER, MARK, UNITS, HostSpec, LabState
 
 #: beside root: one user with passwordless sudo and one without any
 USERS = (("ops", 1900), ("nosudo", 1901))
 SUDOERS = "ops ALL=(ALL:ALL) NOPASSWD: ALL\n"
+SSHD_PAM = """\
+@include common-auth
+account required pam_nologin.so
+@include common-account
+@include common-session-noninteractive
+@include common-password
+"""
+"""Debian's rules, without the session modules that need logind or more rights than a container has. sudo keeps its own."""
 
 BOOT = """\
 #!/bin/sh
@@ -125,7 +133,7 @@ def sshd_config(extra: Sequence[str] = ()) -> str:
         "PermitRootLogin prohibit-password",
         "PasswordAuthentication no",
         "KbdInteractiveAuthentication no",
-        "UsePAM no",
+        "UsePAM yes",
         "UseDNS no",
         "PrintMotd no",
         "MaxStartups 500:30:1000",
@@ -180,7 +188,7 @@ def inventory(state: LabState, key: Path, known_hosts: Path) -> str:
 
     tables = [
         f'cluster = "{state.name}"',
-        *([f"\n[etcd]{runs(state.hosts[0])}{snapshots}"] if common and state.hosts[0].runtime != "docker" else []),
+        *([f"\n[etcd]{runs(state.hosts[0])}{snapshots}"] if common and own not in DOCKER else []),
         f'\n[ssh]\nuser = "root"\nport = 22\nkey = "{key}"\nknown_hosts = "{known_hosts}"',
         *(
             f'\n[[hosts]]\nname = "{spec.name}"\naddress = "{spec.address}"' + ("" if common else runs(spec))

@@ -40,7 +40,7 @@ class HostStatus:
     @property
     def dockerd(self) -> bool:
         """Whether the host runs Docker and its daemon responds."""
-        return self.runtime == "docker" and self.answers
+        return self.runtime in layout.DOCKER and self.answers
 
 
 @dataclass(frozen=True)
@@ -281,7 +281,7 @@ class Lab(Breakable):
 
     def _start_etcd(self, spec: HostSpec) -> None:
         kind_of(spec).make(self, spec, self._state.etcd)
-        if self._state.kubernetes and spec.runtime == "docker":
+        if self._state.kubernetes and spec.runtime in layout.DOCKER:
             self.import_image(spec.name, rke.HYPERKUBE, image.busybox_image(), image.BUSYBOX_CHANGES)
             for name in rke.KUBERNETES:
                 self.shell(spec.name, shlex.join(rke.kubernetes_run(name)))

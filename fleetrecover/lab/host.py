@@ -142,9 +142,9 @@ def write_certificates(directory: Path, certificates: dict[str, bytes]) -> None:
 
 
 def _write_etc(state: LabState, spec: HostSpec, identity: HostIdentity, etc: Path) -> None:
-    for name in ("ssh", "sudoers.d", "docker"):
+    for name in ("ssh", "sudoers.d", "docker", "pam.d"):
         (etc / name).mkdir(parents=True, exist_ok=True)
-    for folder in (etc, etc / "ssh"):
+    for folder in (etc, etc / "ssh", etc / "pam.d"):
         folder.chmod(0o755)
     (etc / "sudoers.d").chmod(0o750)
     root = kind_of(spec).root
@@ -157,6 +157,7 @@ def _write_etc(state: LabState, spec: HostSpec, identity: HostIdentity, etc: Pat
     (etc / "motd").write_text("")
     (etc / files.SECCOMP.removeprefix("/etc/")).write_text(files.ALLOW_ALL)
     (etc / "ssh/sshd_config").write_text(files.sshd_config(sshd_extras(root)))
+    (etc / "pam.d/sshd").write_text(files.SSHD_PAM)
     write_private(etc / "ssh/ssh_host_ed25519_key", identity.host_key)
     write_private(etc / "sudoers.d/fleetrecover-lab", files.SUDOERS.encode(), 0o440)
     script = etc.parent / "usr/local/sbin/lab-dockerd"

@@ -5,6 +5,7 @@ To add a kind, implement `HostKind` and list it in KINDS.
 
 from __future__ import annotations
 
+import json
 import shlex
 import socket
 import time
@@ -14,7 +15,7 @@ from typing import Protocol
 
 from fleetrecover._compat import keep_old_names
 from fleetrecover.errors import InputError
-from fleetrecover.lab import image, rke
+from fleetrecover.lab import files, image, rke, systemd
 from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.crio import Crio
 from fleetrecover.lab.debian import Debian
@@ -99,6 +100,8 @@ class Docker:
 
     def answers(self, pid: int) -> bool:
         """Whether the host's dockerd responds on its socket."""
+        if not Path(f"/proc/{pid}/root/run/docker.pid").exists():
+            return False  # a request to systemd's socket would start it
         try:
             with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:
                 connection.settimeout(5)
@@ -163,8 +166,39 @@ class Docker:
         return ["docker", "exec", "etcd", "etcdctl", *words]
 
 
+_DAEMON = {
+    **dict.fromkeys(("iptables", "ip6tables", "ip-forward", "ip-masq"), False),
+    "bridge": "none",
+    "storage-driver": "overlay2",
+    "seccomp-profile": files.SECCOMP,
+}
+_ENABLE_DOCKER = f"""\
+echo '{json.dumps(_DAEMON)}' >/etc/docker/daemon.json
+printf '[Manager]\\nDefaultEnvironment={files.FRUGAL}\\n' >/etc/systemd/system.conf
+systemctl --root=/ add-wants {systemd.TARGET} docker.socket docker.service
+cat >/usr/local/sbin/lab-dockerd <<'END'
+#!/bin/sh
+[ "$1" != crash ] || set -- kill --signal=KILL
+exec systemctl "$@" docker.service
+END
+"""
+
+
+class _BootedDocker(Docker):
+    """RKE1's container on a host that boots systemd, which runs Docker's packaged service and socket."""
+
+    def last(self, state: LabState, spec: HostSpec) -> str:
+        """Become systemd."""
+        return systemd.first(state, spec, setup=_ENABLE_DOCKER)
+
+    def log(self, directory: Path) -> Path:
+        """Return the boot log. dockerd logs to the host's journal."""
+        return directory / "boot.log"
+
+
 KINDS: dict[str, HostKind] = {
     "docker": Docker(),
+    "docker-systemd": _BootedDocker(),
     "systemd": SystemdHost(),
     "debian": Debian(),
     "static-pod": StaticPod(),

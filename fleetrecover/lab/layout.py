@@ -45,6 +45,8 @@ UNITS = {"k3s": "k3s", "rke2": "rke2-server"}
 GATEWAY = 2382
 """Their port for etcd's JSON gateway. The client port takes only gRPC."""
 
+DOCKER = ("docker", "docker-systemd")
+"""Whose etcd is RKE1's container: under a bare dockerd, or under Docker's packaged units."""
 
 PODS = ("static-pod", "cri-o", "static-pod-docker")
 """Whose etcd is a static pod: of a kubelet with containerd, with CRI-O, or with Docker."""
@@ -64,12 +66,14 @@ class HostSpec:
     def member(self) -> str:
         """The etcd member's name, as RKE1 has it, Kubespray (a systemd unit), kubeadm and Debian, or k3s and RKE2."""
         rke, begun = f"etcd-{self.hostname}", f"{self.hostname}-5eed{self.number:04x}"
-        names = {"docker": rke, "podman": rke, "k3s": begun, "rke2": begun}
+        names = {"docker": rke, "docker-systemd": rke, "podman": rke, "k3s": begun, "rke2": begun}
         return self.hostname if self.runtime in (*PODS, "debian") else names.get(self.runtime, self.name)
 
     @property
     def settings(self) -> Mapping[str, str]:
         """What runs its etcd, as the inventory says it."""
+        if self.runtime in DOCKER:
+            return {"runtime": "docker"}
         if self.runtime == "podman":
             return {"cli": "podman"}
         if self.runtime in PODS:
@@ -85,7 +89,7 @@ class HostSpec:
         return f"kube-etcd-{self.address.replace('.', '-')}"
 
 
-TOKENS = {"docker": "etcd-cluster-1", "podman": "etcd-cluster-1", "systemd": "k8s_etcd"}
+TOKENS = dict.fromkeys((*DOCKER, "podman"), "etcd-cluster-1") | {"systemd": "k8s_etcd"}
 """`--initial-cluster-token` by what runs etcd; it is part of the cluster's id."""
 
 

@@ -62,8 +62,6 @@ ExecStart={command}
 KillMode={kill}
 Restart=always
 RestartSec=1
-StandardOutput=append:/var/log/{name}.log
-StandardError=inherit
 
 [Install]
 WantedBy=lab.target

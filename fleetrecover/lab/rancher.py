@@ -6,7 +6,7 @@ They behave as k3s 1.35 was seen to, and as its source says (`pkg/etcd`, `pkg/cl
   `server:` it founds a cluster with a new CA. The lab's first server has that setting too, which is common advice.
 - It rewrites etcd's settings at each start. The start fails without a token or with another cluster's CA on disk, and hangs on a
   damaged database. The service is active only once port 6443 answers `/readyz`, some time after etcd.
-- k3s's etcd is part of its process. RKE2's is a container that outlives the service. There is no Kubernetes.
+- k3s's etcd is part of its process. RKE2's is a pod that outlives the service, and logs to /var/log/pods. There is no Kubernetes.
 """
 
 from __future__ import annotations
@@ -171,9 +171,12 @@ END
 """
 _K3S = 'exec @INNER@/k3s-server --config-file="$db/etcd/config"'
 _RKE2 = r"""# as the kubelet does: restart an exited container, leave a running one alone
+logs=/var/log/pods/kube-system_etcd-@HOST@_0123456789abcdef0123456789abcdef/etcd
+mkdir -p $logs
 while :; do
   if ! pgrep -f "etcd --config-file=$db/etcd/config" >/dev/null; then
-    (cd /; exec setsid @INNER@/etcd --config-file="$db/etcd/config" </dev/null >/dev/null 2>&1) &
+    (cd /; exec setsid @INNER@/etcd --config-file="$db/etcd/config" </dev/null 2>&1) |
+      setsid perl -MPOSIX -pe '$| = 1; $_ = strftime("%FT%TZ stderr F ", gmtime) . $_' >>$logs/0.log 2>&1 &
   fi
   sleep 0.5
 done"""
@@ -273,9 +276,10 @@ class Distribution(SystemdHost):
         lab.shell(spec.name, "pkill -KILL -x etcd || true")
 
     def clear(self, lab: HostAccess, spec: HostSpec) -> None:
-        """Remove the service, and every other etcd or fleetrecover unit."""
+        """Remove the service, its pod's log, and every other etcd or fleetrecover unit."""
         self.remove(lab, spec)
         super().clear(lab, spec)
+        lab.shell(spec.name, "rm -rf /var/log/pods")
 
     def state(self, lab: HostAccess, name: str) -> str:
         """Whether an etcd of its own runs: the service may wait for one."""

@@ -2,7 +2,7 @@
 
 As PID 1 it behaves as on any machine, and killing it cuts the host's power. Beside a dockerd (for units that run
 containers) it is PID 1 of its own PID namespace, because dockerd expects the machine's control groups. `systemctl` on
-the host is then a wrapper that enters that namespace. In both cases it starts only the units enabled for `lab.target`.
+the host is then a wrapper that enters that namespace. In both cases it starts journald and the units enabled for `lab.target`.
 """
 
 from __future__ import annotations
@@ -18,17 +18,26 @@ from fleetrecover.language import _
 PROGRAM = Path("/lib/systemd/systemd")
 SETTINGS = "/etc/systemd/system"
 TARGET = "lab.target"
-_FILES = """
-mkdir -p /etc/systemd/system
-rm -rf /etc/systemd/system/*.wants /etc/systemd/system/*.requires
-for unit in systemd-tmpfiles-setup systemd-tmpfiles-setup-dev systemd-udevd systemd-journald systemd-journal-flush \\
-  systemd-update-utmp systemd-remount-fs systemd-random-seed systemd-sysctl systemd-sysusers; do
-  ln -sf /dev/null /etc/systemd/system/$unit.service
+_FILES = r"""
+units=/etc/systemd/system
+mkdir -p $units/systemd-journal-flush.service.d
+rm -rf $units/*.wants $units/*.requires
+for unit in systemd-tmpfiles-setup systemd-tmpfiles-setup-dev systemd-udevd systemd-update-utmp systemd-remount-fs \
+  systemd-random-seed systemd-sysctl systemd-sysusers; do
+  ln -sf /dev/null $units/$unit.service
 done
-for socket in systemd-journald systemd-journald-dev-log systemd-journald-audit systemd-udevd-control systemd-udevd-kernel; do
-  ln -sf /dev/null /etc/systemd/system/$socket.socket
+for socket in systemd-journald-audit systemd-udevd-control systemd-udevd-kernel; do
+  ln -sf /dev/null $units/$socket.socket
 done
-printf '[Unit]\\nDescription=a host of the lab\\nAllowIsolate=yes\\n' > /etc/systemd/system/lab.target
+# The packaged journald, but for what belongs to this machine: /dev/log, the terminals, the kernel's log and its auditing.
+for unit in systemd-journald.service systemd-journald.socket systemd-journald-dev-log.socket; do
+  rm -f $units/$unit
+  sed '/^Symlinks=/d; s/ systemd-journald-audit.socket//; s/ CAP_AUDIT_[A-Z]*//g' /lib/systemd/system/$unit >$units/$unit
+done
+printf '[Journal]\nStorage=persistent\nReadKMsg=no\nAudit=\nForwardToWall=no\n' >/etc/systemd/journald.conf
+# Any earlier, systemd would write to this machine's console.
+printf '[Service]\nExecStartPost=/bin/systemctl log-target journal\n' >$units/systemd-journal-flush.service.d/lab.conf
+printf '[Unit]\nDescription=a host of the lab\nAllowIsolate=yes\nWants=sysinit.target\nAfter=sysinit.target\n' >$units/lab.target
 """
 _START = """\
 exec env -i container=fleetrecover @MARK@ PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \\
@@ -54,11 +63,11 @@ exec unshare --cgroup sh /run/lab-first
 """
 
 
-def first(state: LabState, spec: HostSpec) -> str:
-    """The last lines of a host's boot script: its first process becomes systemd."""
+def first(state: LabState, spec: HostSpec, *, setup: str = "") -> str:
+    """The last lines of a host's boot script: its first process becomes systemd. `setup` runs at the first boot only."""
     mark = f"{MARK}={shlex.quote(str(state.host_directory(spec)))}"
     start = _START.replace("@MARK@", mark)
-    return _FIRST.format(files=_FILES, group=f"{state.cgroup}/{spec.name}", start=start, mark=mark)
+    return _FIRST.format(files=_FILES + setup, group=f"{state.cgroup}/{spec.name}", start=start, mark=mark)
 
 
 def is_up(pid: int) -> bool:
@@ -80,8 +89,10 @@ done
 rm -rf /etc/systemd/system/etcd* /etc/systemd/system/*fleetrecover* /etc/systemd/system/*.wants/etcd* /etc/etcd.env
 systemctl daemon-reload
 systemctl reset-failed
+journalctl --sync
+journalctl --quiet --rotate --vacuum-size=1
 """
-"""Lines of sh after which no unit of an etcd, nor one that a recovery has made, is on the host."""
+"""Lines of sh after which no unit of an etcd, nor one that a recovery has made, is on the host, and its journal is empty."""
 
 # --- beside a dockerd ---
 

@@ -265,14 +265,14 @@ def test_a_hung_etcd_of_rke2_is_ended_by_the_printed_command(newcomer) -> None:
 def test_a_kubelet_that_exits_under_rke2_is_quoted_from_its_log(newcomer) -> None:
     lab, operator = newcomer(1, "3.5.30", runtime="rke2")
     logs = "/var/lib/etcd/rke2/agent/logs"
-    journal = '#!/bin/sh\necho \'time="2026-01-01T00:00:00Z" level=error msg="Kubelet exited: exit status 1"\'\n'
-    lab.write("etcd1", "/usr/local/bin/journalctl", journal.encode(), "755")
+    lab.write("etcd1", "/root/said", b'time="2026-01-01T00:00:00Z" level=error msg="Kubelet exited: exit status 1"\n')
     lab.write(
         "etcd1", f"{logs}/kubelet.log", b'E0101 00:00:00.0 7 run.go:74] "command failed" err="unknown field maxPod"\n'
     )
     lab.shell(
         "etcd1",
-        "systemctl stop rke2-server; pkill -KILL -x etcd; sed -i 's/^while :; do/sleep infinity; &/' /usr/local/bin/rke2;"
+        "systemctl stop rke2-server; pkill -KILL -x etcd;"
+        " sed -i 's,^while :; do,cat /root/said; sleep infinity; &,' /usr/local/bin/rke2;"
         " systemctl start --no-block rke2-server",
     )
     assert "kubelet cannot start etcd: unknown field maxPod" in operator.begin().headline

@@ -58,7 +58,8 @@ def up(
             "--runtime",
             metavar="KIND",
             help=_(
-                "What runs etcd: docker, podman, systemd, debian, static-pod, static-pod-docker, cri-o, k3s or rke2. KIND,KIND,…"
+                "What runs etcd: docker, docker-systemd, podman, systemd, debian, static-pod, static-pod-docker, cri-o, k3s"
+                " or rke2. KIND,KIND,…"
                 " sets one for each host."
             ),
         ),
