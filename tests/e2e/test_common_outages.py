@@ -77,33 +77,11 @@ def test_peers_behind_a_firewall(fleet, tmp_path, target):
     assert_served(lab, keys)
 
 
-def log_to_the_journal(lab, unit):
-    """As on a real host. The lab's own units log to files, and the kernel's log and auditing are this machine's."""
-    lab.write("etcd1", "/etc/systemd/journald.conf", b"[Journal]\nStorage=volatile\nReadKMsg=no\nAudit=\n")
-    lab.write("etcd1", "/run/journald.unit", JOURNALD)
-    lab.shell(
-        "etcd1",
-        f"cd {systemd.SETTINGS}; rm systemd-journald.socket; mv /run/journald.unit systemd-journald.service;"
-        f"sed -i /^Standard/d {unit}.service; systemctl daemon-reload; systemctl start systemd-journald",
-    )
-
-
-JOURNALD = b"""[Unit]
-DefaultDependencies=no
-Requires=systemd-journald.socket
-[Service]
-Type=notify
-ExecStart=/lib/systemd/systemd-journald
-StandardOutput=null
-"""
-
-
 @pytest.mark.slow
 @types(manual.start_unit)
 def test_a_kubelet_that_fails_is_masked_or_is_stopped(newcomer):
     lab, operator = newcomer(1, "3.5.16", **KUBEADM)
     keys = with_a_past(lab)
-    log_to_the_journal(lab, "kubelet")
     lab.shell("etcd1", "mv /var/lib/kubelet/config.yaml /root/; systemctl restart kubelet")
     lab.kill_etcd("etcd1")
     screen = operator.begin()

@@ -14,13 +14,6 @@ from tests.e2e.tool import Tool
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
-JOURNAL = """set -e; cd /etc/systemd/system; mkdir -p etcd.service.d
-printf '[Service]\\nStandardOutput=append:/var/log/etcd.log\\nStandardError=inherit\\n' >etcd.service.d/log.conf
-printf '#!/bin/sh\\nexec cat /var/log/etcd.log\\n' >/usr/local/bin/journalctl; chmod +x /usr/local/bin/journalctl
-systemctl daemon-reload; systemctl restart etcd
-"""
-"""The lab's systemd has no journal, so the unit writes to a file that a stand-in for journalctl prints."""
-
 
 @pytest.mark.skipif(not shutil.which("strace"), reason="needs strace, which `make test-all` installs")
 @pytest.mark.parametrize("version", ["3.4.23", "3.5.16"])
@@ -40,8 +33,6 @@ def test_a_stalling_disk_is_named_with_its_flush_time_and_not_repaired(fleet, ve
 def test_a_member_that_keeps_being_stopped_is_not_called_recovered(newcomer, nodes, runtime, tmp_path):
     lab, __ = newcomer(nodes, runtime=runtime)
     tool = Tool(lab.inventory, tmp_path / "state")
-    if runtime == "systemd":
-        lab.shell("etcd1", JOURNAL)
     stop, start = (
         ("docker stop etcd", "docker start etcd")
         if runtime == "docker"
