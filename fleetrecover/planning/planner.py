@@ -31,6 +31,7 @@ from fleetrecover.planning.fingerprint import fingerprint
 from fleetrecover.planning.guards import blocking_finding, check_plan
 from fleetrecover.planning.instances import creating_instance, note_incomplete_copies, with_survivor_instance
 from fleetrecover.planning.join import joiner_definition
+from fleetrecover.planning.left_out import note_second_cluster
 from fleetrecover.planning.methods.estimates import Link
 from fleetrecover.planning.methods.registry import REGISTRY
 from fleetrecover.planning.methods.selection import choose_method
@@ -135,6 +136,7 @@ def build_plan(ctx: PlanContext, diagnosis: Diagnosis, seen: Survey | None = Non
     """
     stages, joins = _remedy_stages(ctx, diagnosis, seen)
     note_unused_amount(ctx, ctx.bump)
+    second_cluster = note_second_cluster(ctx, rebuilds=ctx.resets)
     closing = None
     if ctx.remedy is not Remedy.NONE:
         stages = with_certificates(ctx, creating_instance(ctx, stages))
@@ -167,6 +169,7 @@ def build_plan(ctx: PlanContext, diagnosis: Diagnosis, seen: Survey | None = Non
         left_out_reasons={name: _reason(ctx, name) for name in ctx.left_out_reasons},
         revision=ctx.revision,
         given_up=diagnosis.given_up,
+        second_cluster=second_cluster,
     )
 
 

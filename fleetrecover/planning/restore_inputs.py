@@ -103,6 +103,8 @@ class RestorePlan:
     lost_objects: Losses | None = None  # set for the prompt only
     dropped: tuple[str, ...] = ()  # the members that have no host in the inventory, and will be members no more
     unable: tuple[str, ...] = field(default=(), kw_only=True)  # as in `Plan`
+    second_cluster: tuple[str, ...] = field(default=(), kw_only=True)  # as in `Plan`
+    dead: tuple[str, ...] = field(default=(), kw_only=True)  # the hosts that were declared dead
 
     @property
     def steps(self) -> tuple[Step, ...]:

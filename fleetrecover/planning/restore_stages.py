@@ -14,6 +14,7 @@ from fleetrecover.language import _
 from fleetrecover.planning.certificates import with_certificates
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.instances import fleet_restart_policy, note_incomplete_copies
+from fleetrecover.planning.left_out import back_up_left_out, note_second_cluster
 from fleetrecover.planning.ownership import data_owner
 from fleetrecover.planning.plan import LeftOutReason
 from fleetrecover.planning.restore_inputs import (
@@ -77,6 +78,7 @@ def build_restore_plan(ctx: PlanContext, job: RestoreJob, *, resumed: bool) -> R
     )
     add_notes(ctx, job, targets, bump, members)
     note_incomplete_copies(ctx, stages)
+    second_cluster = note_second_cluster(ctx, rebuilds=True)
     return RestorePlan(
         run=ctx.run,
         cluster=ctx.survey.fleet.cluster,
@@ -92,6 +94,8 @@ def build_restore_plan(ctx: PlanContext, job: RestoreJob, *, resumed: bool) -> R
         resumed=resumed,
         dropped=tuple(member.label for member in ctx.members if member.host is None),
         unable=tuple(name for name, why in ctx.left_out_reasons.items() if why is LeftOutReason.CANNOT_JOIN),
+        second_cluster=second_cluster,
+        dead=tuple(name for name in ctx.left_out if name in ctx.options.dead),
     )
 
 
@@ -113,6 +117,8 @@ def _stages(
     ready = all(job.state(n).adopted or job.state(n).restored for n in targets)
     hosts = [node.name for node in targets]
     moved = under_way(job.inputs)
+    switching = [_switch_data(ctx, job, node) for node in targets]
+    switching += back_up_left_out(ctx).values()
     stages: list[Stage | None] = [
         stage(
             "open",
@@ -133,13 +139,11 @@ def _stages(
             hosts,
         ),
         stage("fence", _("Stop etcd and its dependents"), _fence_lanes(ctx, job, targets), hosts),
-        stage(
-            "switch", _("Back up old data and install new data"), [_switch_data(ctx, job, n) for n in targets], hosts
-        ),
+        stage("switch", _("Back up old data and install new data"), switching, hosts),
         stage("start", _("Start etcd"), [_start(ctx, job, n, *specs[n.name]) for n in targets]),
     ]
     if any(part is not None for part in stages[2:]) or not any(node.healthy for node in targets):
-        wait = AwaitQuorum(*ctx.where(trial_node), tuple(node.name for node in targets))
+        wait = AwaitQuorum(*ctx.where(trial_node), tuple(hosts), else_reset=False)
         stages.append(stage("quorum", _("Wait for a leader"), [[wait]], [trial_node.name]))
     stages = _with_units(ctx, with_certificates(ctx, stages, specs[trial_node.name][0]), targets)
     again = [_start_dependents(ctx, job, node) for node in ctx.reachable]

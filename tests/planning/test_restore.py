@@ -209,7 +209,7 @@ def test_a_reachable_node_declared_dead_is_recorded_before_it_is_fenced() -> Non
     """`undo` needs the record of its earlier state."""
     plan = plan_restore(FakeFleet.broken(3).survey(), dead=("n3",), neighbours={"n3": ("kube-apiserver",)})
     assert plan.targets == ("n1", "n2")
-    assert kinds(plan, "n3") == ["OpenRun", "StopNeighbours", "Fence"]
+    assert kinds(plan, "n3") == ["OpenRun", "StopNeighbours", "Fence", "KeepData"]
     assert plan.closing is not None
     assert {step.node for step in plan.closing.steps} == {"n1", "n2", "n3"}
 
@@ -394,13 +394,13 @@ def test_restored_data_gets_the_owner_of_an_existing_data_directory(exists: bool
 def test_a_node_declared_dead_is_fenced_even_if_it_has_the_restored_data() -> None:
     note = next(step.note for step in plan_restore(THREE).steps if isinstance(step, s.NoteRestore))
     states = {node.name: restore_state("original", "adopted", note=note) for node in OPEN.nodes}
-    assert kinds(plan_restore(OPEN, states=states, dead=("n3",)), "n3") == ["Fence"]
+    assert kinds(plan_restore(OPEN, states=states, dead=("n3",)), "n3") == ["Fence", "KeepData"]
 
 
 def test_a_second_discarded_directory_gets_the_next_number() -> None:
     survey = with_node(OPEN, "n2", keeps=(replace(OPEN.node("n2").keeps[0], discarded=("discarded-1",)),))
     plan = plan_restore(survey, states=HALF | {"n2": restore_state("original", "restored")})
-    assert [step.part for step in plan.steps if isinstance(step, s.KeepData)] == ["discarded-2"]
+    assert [step.part for step in plan.steps if isinstance(step, s.KeepData) and step.node == "n2"] == ["discarded-2"]
 
 
 def test_the_original_container_replaces_only_a_container_that_a_run_created() -> None:
@@ -444,7 +444,7 @@ def test_a_host_whose_etcd_settings_are_unreadable_is_fenced_and_left_out() -> N
     config = replace(EtcdConfig.of(container_spec(THREE.nodes[1].containers[0].spec)), opaque="a script starts it")
     hidden = with_container(THREE, "n2", config=config, spec_problem="a script starts it")
     plan = plan_restore(hidden)
-    assert (plan.targets, kinds(plan, "n2")) == (("n1", "n3"), ["OpenRun", "Fence"])
+    assert (plan.targets, kinds(plan, "n2")) == (("n1", "n3"), ["OpenRun", "Fence", "KeepData"])
     assert "a script starts it" in plan.left_out["n2"]
     with pytest.raises(Unsupported, match="n2: container etcd: a script starts it"):
         plan_restore(hidden, dead=("n1", "n3"))

@@ -31,7 +31,6 @@ from fleetrecover.facts import Definition, NodeFacts, Proof, Role
 from fleetrecover.language import _
 from fleetrecover.model import Fleet
 from fleetrecover.planning.context import PlanContext
-from fleetrecover.planning.data_layout import spans_filesystems
 from fleetrecover.planning.election import election_candidate, sole_candidate
 from fleetrecover.planning.fencing import (
     existing_quarantines,
@@ -49,6 +48,7 @@ from fleetrecover.planning.instances import (
     temporary_instance,
 )
 from fleetrecover.planning.join import cannot_add, ensure_requirements
+from fleetrecover.planning.left_out import back_up_left_out
 from fleetrecover.planning.methods.reseed_invariants import check_reseed
 from fleetrecover.planning.methods.reseed_preflight import (
     Refusal,
@@ -94,7 +94,7 @@ def reseed_error(refusals: Sequence[Refusal]) -> Refused:
     """Return the error for a cluster that cannot be reseeded."""
     return Refused.unchanged(
         _("cannot reseed: {reasons}", reasons=join_reasons(refusals)),
-        hint=_("fix that, or reset the survivor and have the others rejoin: --method reset"),
+        hint=_("reset the survivor and have the others rejoin: --method reset"),
     )
 
 
@@ -134,12 +134,12 @@ def stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     rest = [_adopt_target(ctx, target, reseed) for target in begin if target.host != ctx.survivor_node.name]
     # Later joiners and left-out hosts back up their data now too. Left in place, it would look like data that the cluster lacks.
     later = _later_joiners(ctx, reseed.hosts)
-    aside = [ctx.survey.node(name) for name in (*reseed.hosts, *later)]
-    aside += [node for node in ctx.reachable if node.name in ctx.left_out and _can_back_up(ctx, node)]
+    keeping = [_back_up(ctx, ctx.survey.node(name)) for name in (*reseed.hosts, *later)]
+    keeping += back_up_left_out(ctx).values()
     planned = [
         _fence_stage(ctx, ()),
         _prepare_stage(ctx, reseed.hosts),
-        stage("keep", _("Back up data directories"), [_back_up(ctx, node) for node in aside], reseed.hosts),
+        stage("keep", _("Back up data directories"), keeping, reseed.hosts),
         assemble_stage(ctx),
         bumping,
         stage("seed", _("Copy and test {survivor_node}'s data", survivor_node=ctx.survivor_node.name), seeding, hosts),
@@ -291,10 +291,6 @@ def _derived_definition(ctx: PlanContext, node: NodeFacts) -> tuple[Definition, 
         ctx.survivor_node,
         require_definition(ctx, ctx.survivor_node, require_instance(ctx, ctx.survivor_node)),
     )
-
-
-def _can_back_up(ctx: PlanContext, node: NodeFacts) -> bool:
-    return node.data is not None and node.data.absent is None and not spans_filesystems(ctx, node)
 
 
 def _back_up(ctx: PlanContext, node: NodeFacts) -> list[Step]:

@@ -38,6 +38,7 @@ from fleetrecover.planning.fencing import (
 )
 from fleetrecover.planning.instances import require_definition, require_instance, start_own_instance
 from fleetrecover.planning.join import hand_over_stage, join_stage, prepare_joiner, select_joiners, update_peer_urls
+from fleetrecover.planning.left_out import back_up_left_out
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.run_record import close_stale_runs, discard_name, open_run
 from fleetrecover.planning.space import back_up_to_work_dir, copy_size, probe_reflink, uses_work_dir
@@ -94,6 +95,8 @@ def stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     reset_lanes += [
         prepare_joiner(ctx, node, survivor, keeps_data=holds_voter_data(ctx, node, pending)) for node in joiners
     ]
+    # A voter that has joined since the reset holds the new cluster's data, and the survivor needs it for its quorum.
+    reset_lanes += [lane for host, lane in back_up_left_out(ctx).items() if host not in pending]
     planned: list[Stage | None] = [
         stage("fence", _("Stop and fence etcd"), fence_lanes, essential=[n.name for n in ctx.reachable]),
         stage("reset", _("Reset a copy on {name}, prepare the rest", name=name), reset_lanes, essential=[name]),

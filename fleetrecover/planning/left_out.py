@@ -1,0 +1,62 @@
+"""Keep the hosts that a plan leaves out from coming back as a second cluster.
+
+A fence does not last: an installer creates etcd's container again wherever it finds none. So their data is moved to the
+backup. Enough of them can still found an empty cluster, and a dead host keeps its data, so the operator is warned too.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from fleetrecover.cluster.members import quorum, voting
+from fleetrecover.diagnosis.advice import is_rke
+from fleetrecover.language import _
+from fleetrecover.planning.context import PlanContext
+from fleetrecover.planning.data_layout import spans_filesystems
+from fleetrecover.planning.run_record import discard_name
+from fleetrecover.runtime import manual
+from fleetrecover.steps import KeepData, Step
+
+
+def back_up_left_out(ctx: PlanContext) -> dict[str, list[Step]]:
+    """Return the lane that backs up the data of each host that is left out, where it can be moved. It follows the fence."""
+    lanes: dict[str, list[Step]] = {}
+    for node in ctx.reachable:
+        if node.name not in ctx.left_out or not node.has_member:
+            continue
+        if node.data is None or node.data.absent is not None or spans_filesystems(ctx, node):
+            continue
+        run_dir = ctx.run_dir(node)
+        # `undo` returns the original, so data that has appeared since the run began must not take that name.
+        is_later = run_dir is not None and (run_dir.original or run_dir.no_data)
+        part = discard_name(ctx, node) if is_later else "original"
+        lanes[node.name] = [KeepData(*ctx.where(node), part=part)]
+    return lanes
+
+
+def note_second_cluster(ctx: PlanContext, *, rebuilds: bool) -> tuple[str, ...]:
+    """Return the hosts and members that stay outside the cluster if they could form a quorum, and add the plan's warning.
+
+    A plan that `rebuilds` the cluster drops every member that takes no part. Any other drops only the dead.
+    """
+    voters = voting(ctx.members)
+    if rebuilds:
+        dropped = [member for member in voters if member.host is None or member.host in ctx.left_out]
+    else:
+        dropped = [member for member in voters if member.among(ctx.options.dead)]
+    remaining = {member.host for member in voters if member not in dropped}
+    hosts = [node.name for node in ctx.survey.nodes if node.name in ctx.left_out and node.name not in remaining]
+    # With their data they need a quorum of the old members. Without it, they need one of the hosts that the installer lists.
+    if len(dropped) < quorum(len(voters)) and len(hosts) < quorum(len(ctx.survey.nodes)):
+        return ()
+    outside = (*hosts, *(member.label for member in dropped if member.host is None))
+    note = _("{warning}. Add one host at a time, with `recover`", warning=second_cluster_warning(outside))
+    if is_rke(ctx.survey):
+        note += _(", or remove them from cluster.yml before any `{up}`", up=manual.rke_up())
+    ctx.notes.append(note)
+    return outside
+
+
+def second_cluster_warning(names: Sequence[str]) -> str:
+    """Return the warning about hosts that are not members, and are enough for a quorum of their own."""
+    return _("{hosts} can form a second cluster if a boot or an installer starts etcd there", hosts=", ".join(names))
