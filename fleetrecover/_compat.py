@@ -112,10 +112,8 @@ def install() -> None:
 
 
 _MOVED_FROM_RECOVER = {
-    "flows.recover_run": (
-        "as_closed as_diagnosed go_on_or_back=_resume_or_undo_hint noting=_with_proof once_more=_resume_hint proof_of "
-        "rest_to_do=_describe_remaining_work since=_exit_code_after"
-    ),
+    "_legacy.endings": "go_on_or_back once_more rest_to_do",
+    "flows.recover_run": "as_closed as_diagnosed noting=_with_proof proof_of since=_exit_code_after",
 }
 
 # {old module: {present module: "name old_name=new_name ..."}}

@@ -34,7 +34,7 @@ An error says which node or file, what is wrong, why, and the next command to ty
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import Self
 
@@ -51,6 +51,14 @@ class FleetRecoverError(Exception):
         self.message = message
         self.hint = hint
         self.problem = message  # without the assurance that `unchanged` adds
+        self.failures: Mapping[str, FleetRecoverError] = {}  # what has stopped the run on each host
+        self.undoable = False  # whether the run's ending may offer `undo`
+
+    def after(self, failures: Mapping[str, FleetRecoverError], *, undoable: bool = False) -> Self:
+        """Record the failures that have stopped a run, and return the error. Their advice replaces `hint` in the ending."""
+        self.failures = dict(failures)
+        self.undoable = undoable
+        return self
 
     @classmethod
     def unchanged(cls, problem: str, *, hint: str | None = None) -> Self:
@@ -240,6 +248,9 @@ class OddAnswer(RemoteError, FormatError):
         return cls(host, prefix + error.message, source=asked or error.source, hint=error.hint)
 
 
+SAME_COMMAND = _("the same command again")
+"""The value of the field `{again}`, in advice that is also shown after a finished run. There `recover` takes its place."""
+
 AGAIN = _("check the nodes with `fleetrecover survey`, then run the same command again to resume")
 
 
@@ -252,4 +263,4 @@ def changing(hint: str = AGAIN) -> Iterator[None]:
         raise StoppedPartWay(
             _("stopped part-way: {error}", error=error.message),
             hint=formatted("{}; {}", error.hint, hint) if error.hint else hint,
-        ) from error
+        ).after({error.host: error}) from error

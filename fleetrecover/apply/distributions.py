@@ -91,7 +91,7 @@ def provide_binaries(survey: Survey, transport: Transport, events: Events, nodes
                         hosts=node.name,
                         reason=result.error_text[-300:],
                     ),
-                    hint=_("fix that, then run the same command again"),
+                    hint=_("make /usr/local/bin writable there and free space in it, then run the same command again"),
                 )
 
 

@@ -26,7 +26,7 @@ from fleetrecover._compat import keep_old_names
 from fleetrecover.apply.events import Events
 from fleetrecover.apply.seed_source import SeedSource
 from fleetrecover.cluster.instances import named_container, own_name, own_of
-from fleetrecover.commands import actions, probes, units
+from fleetrecover.commands import actions, codes, probes, units
 from fleetrecover.commands.base import LOST_HOLD, MAY_RUN_STILL, TIMED_OUT, Action, Probe, busy_with
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.paths import RunPaths
@@ -112,7 +112,7 @@ class Driver:
             if isinstance(error, Held):
                 raise error
             if name in stage.essential:
-                raise stopped(stage, error, undoable=self.undoable)
+                raise stopped(stage, error, undoable=self.undoable).after(failures, undoable=self.undoable)
         return failures
 
     def run_past_failures(self, stages: Sequence[s.Stage]) -> dict[str, FleetRecoverError]:
@@ -453,7 +453,28 @@ class Driver:
         full = "No space left on device" in said
         why = _("no space is left on the disk") if full else self.refusals.get(result.exit_code, "")
         message = f"{command.name}: " + joined("; ", (part for part in (why, said[-400:]) if part))
-        raise CommandFailed(step.node, message, exit_code=result.exit_code, stderr=said)
+        raise CommandFailed(
+            step.node, message, exit_code=result.exit_code, stderr=said, hint=_cure(step, result.exit_code, said)
+        )
+
+
+def _cure(step: s.Step, exit_code: int, said: str) -> str | None:
+    """Return the advice for a script that has failed, if its exit code or its output shows the cause."""
+    if "No space left on device" in said or exit_code in (codes.NO_SPACE, codes.NO_REFLINK):
+        first = _("free space on that filesystem of {node}", node=step.node)
+    elif "Read-only file system" in said:
+        first = _("find out why that filesystem of {node} is read-only (`dmesg`), and remount it", node=step.node)
+    elif exit_code in (codes.STILL_RUNNING, codes.OCCUPIED, codes.NAME_TAKEN):
+        first = _("stop whatever starts etcd on {node} (Rancher, RKE, a kubelet, cron)", node=step.node)
+    elif exit_code in (codes.DIFFERS, codes.MISWRITTEN):
+        first = _("check the disk of {node} for errors (`dmesg`)", node=step.node)
+    elif exit_code == codes.NOT_OURS:
+        first = _("make {path} on {node} a directory that belongs to root", path=step.paths.keep_root, node=step.node)
+    elif exit_code == units.MADE_ANEW:
+        return _("the unit on {node} is stopped now: run the same command again to resume", node=step.node)
+    else:
+        return None
+    return _("{steps}, then run the same command again", steps=first)
 
 
 def member_with(members: Sequence[Member], peer_urls: Sequence[str]) -> Member | None:

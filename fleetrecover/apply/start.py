@@ -122,10 +122,12 @@ def await_quorum(driver: Driver, step: s.AwaitQuorum) -> str:
             describe=describe,
         )
     except WaitTimeout as error:
-        other = _("reset one of them: --survivor NAME")
-        if not step.else_reset:
-            other = _("roll back: `fleetrecover undo {run}`", run=step.paths.run)
-        hint = _("fix the errors that the members report, then run the same command again; or {other}", other=other)
+        logs = ssh_command(driver, step.node, driver.rt(step.node).hand.logs(driver.container(step.node)))
+        hint = _(
+            "fix the errors that the members report (`{logs}` shows a log), then run the same command again", logs=logs
+        )
+        if step.else_reset:
+            hint += _("; or reset one of them: --survivor NAME")
         if silent := _silent_peer_ports(driver, step.nodes):
             hint = _(
                 "the members cannot connect to each other at {addresses}. Allow these in the firewalls between the "

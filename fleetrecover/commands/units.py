@@ -44,7 +44,7 @@ REFUSALS: Mapping[int, str] = {
     NOT_HELD: "systemd has not loaded the drop-in for that unit",
     STARTING: "the unit has been stuck starting for a minute",
     RUNS_ON: "the unit does not stop",
-    MADE_ANEW: "the unit has recreated the container. Run the same command again",
+    MADE_ANEW: "the unit has recreated the container",
     DOES_NOT_START: "the unit does not start",
 }
 

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 
 from fleetrecover.diagnosis.suggestions import suggest
+from fleetrecover.errors import SAME_COMMAND
 from fleetrecover.facts import Survey
 from fleetrecover.language import _
 from fleetrecover.language.message import Message, PluralTemplate, ngettext
@@ -48,7 +49,8 @@ _TYPES: dict[str, FindingType] = {}
 class FindingType:
     """A kind of finding: its code, its text and its consequences. Declare it once, beside the rule that raises it.
 
-    `message` and `advice` are templates with named fields, marked with `N_`. `{node}` and `{recover}` are always set.
+    `message` and `advice` are templates with named fields, marked with `N_`. `{node}`, `{recover}` and `{again}` are
+    always set.
     """
 
     code: str
@@ -108,7 +110,7 @@ class FindingType:
         `number` selects the singular or plural of a message that was declared with `NN_`.
         Pass `severity` or `advice` where they depend on the state of the cluster. Build such advice with `suggest`.
         """
-        fields = {"node": node, **fields}
+        fields = {"node": node, "again": SAME_COMMAND, **fields}
         advice = suggest(self.advice, **fields) if advice is None else advice
         if isinstance(self.message, PluralTemplate):
             message = ngettext(self.message, self.message.plural, number, **fields)

@@ -62,6 +62,8 @@ class CheckResult:
     cure: str = ""
     unknown: bool = False
     compares_content: bool = field(default=False, kw_only=True, compare=False, repr=False)
+    unseen: tuple[str, ...] = field(default=(), kw_only=True, compare=False, repr=False)
+    """The unreachable hosts, if the check has passed on all others."""
 
     @property
     def status(self) -> str:
@@ -453,7 +455,7 @@ def _returned(survey: Survey, expected: Expectation) -> CheckResult:
             else _("a {noun} could start on old data: {returned}", noun=noun_for(survey), returned=", ".join(back)),
         )
     if not seated:
-        return replace(_none_found(survey, name, _("no member list is available")), unknown=True)
+        return replace(_none_found(survey, name, _("no member list is available")), unknown=True, unseen=())
     return _none_found(survey, name, _("no removed member could start on old data"))
 
 
@@ -464,7 +466,7 @@ def _alarms(survey: Survey) -> CheckResult:
     if raised:
         return CheckResult(_("no alarm"), False, ", ".join(raised), cure)
     if all(node.alarms is None for node in survey.nodes):
-        return replace(_none_found(survey, _("no alarm"), _("no member could be queried")), unknown=True)
+        return replace(_none_found(survey, _("no alarm"), _("no member could be queried")), unknown=True, unseen=())
     return _none_found(survey, _("no alarm"), _("none raised"))
 
 
@@ -472,7 +474,11 @@ def _none_found(survey: Survey, name: str, detail: str) -> CheckResult:
     """A check that found no fault. It is unknown if a host or its container runtime was unreachable."""
     away = [node.name for node in survey.nodes if not node.accessible]
     return CheckResult(
-        name, True, formatted("{}; {}", detail, _not_reached(away)) if away else detail, unknown=bool(away)
+        name,
+        True,
+        formatted("{}; {}", detail, _not_reached(away)) if away else detail,
+        unknown=bool(away),
+        unseen=tuple(away),
     )
 
 

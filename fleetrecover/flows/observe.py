@@ -21,7 +21,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.kubernetes import judge_kubernetes
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
-from fleetrecover.errors import Refused, Undetermined
+from fleetrecover.errors import InputError, Refused, Undetermined
 from fleetrecover.facts import Survey, WorkDir
 from fleetrecover.flows.new_hosts import (
     DefinitionFinder,
@@ -34,6 +34,7 @@ from fleetrecover.flows.salvage import examined
 from fleetrecover.flows.session import new_run, unless_held
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning.conclusion import Conclusion, combine, left_out, refused
+from fleetrecover.planning.ending import LastLook, offer_dead
 from fleetrecover.planning.methods.estimates import BULK, Link
 from fleetrecover.planning.methods.routes import data_size
 from fleetrecover.planning.plan import Plan
@@ -91,6 +92,23 @@ def look(
         return planned(
             survey, diagnosis, wish, run or new_run(survey), work=work, link=link_for(means, survey, diagnosis)
         )
+
+
+def look_after_stop(env: RecoverEnvironment, options: RecoverOptions) -> LastLook:
+    """Survey and diagnose as the same command would, to find out whether it could resume a run that has stopped."""
+    try:
+        survey, options = survey_for(env.fleet, env.transport, options, env.sleep, env.memory)
+        diagnosis = concluded(survey, diagnose(survey, options), env.transport, options).diagnosis
+    except (Refused, InputError) as refusal:  # the options no longer fit, as when a dead host has come back
+        return LastLook(survey=take_survey(env.fleet, env.transport, logs=False), refusal=refusal)
+    last = LastLook(
+        survey=survey, findings=diagnosis.findings, if_gone=offer_dead(survey, diagnosis.seats, options.dead)
+    )
+    try:
+        refuse(diagnosis)
+    except (Refused, Undetermined) as refusal:
+        return replace(last, refusal=refusal)
+    return last
 
 
 def planned(

@@ -12,8 +12,10 @@ from typing import Any
 from fleetrecover._compat import keep_old_names
 from fleetrecover.cluster.histories import highest_revision
 from fleetrecover.cluster.losses import Losses
+from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.diagnosis.rules.hosts import obstacle
 from fleetrecover.errors import (
     CheckFailed,
     Degraded,
@@ -22,17 +24,20 @@ from fleetrecover.errors import (
     Refused,
     StoppedPartWay,
     Undetermined,
+    Unreachable,
 )
 from fleetrecover.facts import Survey
 from fleetrecover.flows.losses import losses_of_choice
-from fleetrecover.flows.observe import RecoverEnvironment, concluded, look
+from fleetrecover.flows.observe import RecoverEnvironment, concluded, look, look_after_stop
 from fleetrecover.flows.recover_run import RecoveryRun
-from fleetrecover.flows.session import Flow, NothingToDo, Observation, RunHandle, carry_out, hold_nodes
-from fleetrecover.language import _, counted, formatted, joined
+from fleetrecover.flows.session import Environment, Flow, NothingToDo, Observation, RunHandle, carry_out, hold_nodes
+from fleetrecover.language import _, joined
 from fleetrecover.planning.conclusion import (
     LEFT_OUT,
+    Conclusion,
     by_hand,
 )
+from fleetrecover.planning.ending import LastLook, describe_failed, remaining_work
 from fleetrecover.planning.fingerprint import basis, differences, fingerprint, first_fingerprint
 from fleetrecover.planning.plan import Plan, RevisionAction, RevisionChange
 from fleetrecover.records.documents import diagnosis_document, plan_document, report_document
@@ -140,6 +145,14 @@ class _Recover(Flow[Planned, RecoveryReport]):
         """Return the report of a complete recovery; otherwise raise."""
         return judged(result)
 
+    def last_look(self, env: Environment) -> LastLook:
+        last = look_after_stop(self.env, self.options)
+        if self.saved is None or last.refusal is not None:
+            return last
+        # The run has changed the nodes, so the saved plan's fingerprint no longer matches.
+        outdated = Refused(_("the saved plan is partly applied"), hint=_("leave out --plan to resume it"))
+        return replace(last, refusal=outdated)
+
 
 def refuse_other(survey: Survey, plan: Plan, agreed: SavedPlan) -> None:
     """Raise Refused unless the current plan is the saved plan."""
@@ -215,9 +228,23 @@ def nothing_to_do(means: RecoverEnvironment, survey: Survey, diagnosis: Diagnosi
     found = concluded(survey, diagnosis, means.transport)
     if found.verdict is not Verdict.HEALTHY:
         away = [finding.message for finding in found.diagnosis.findings if finding.code == LEFT_OUT]
-        raise Degraded(joined("; ", [found.diagnosis.why, *away, _("nothing was done")]), hint=by_hand(found))
+        raise Degraded(
+            joined("; ", [found.diagnosis.why, *away, _("nothing was done")]), hint=_advice_without_plan(survey, found)
+        )
     revision = max((node.status.revision for node in survey.nodes if node.status), default=0)
     return RecoveryReport("", "healthy", diagnosis.remedy, None, revision, revision, None, None, None)
+
+
+def _advice_without_plan(survey: Survey, found: Conclusion) -> str:
+    """Return what the operator has to do first. A host that is there but cannot join needs more than to come back."""
+    unable = {}
+    for node in map(survey.node, found.missing):
+        if node.accessible and (cause := obstacle(survey, node, survey.healthy[0])) is not None:
+            unable[node.name] = cause.message
+    if not unable:
+        return by_hand(found)
+    second_cluster = found.missing if len(found.missing) >= quorum(len(survey.nodes)) else ()
+    return remaining_work(survey, survey, missing=found.missing, unable=unable, second_cluster=second_cluster)
 
 
 def drop_dead_holds(means: RecoverEnvironment, survey: Survey) -> None:
@@ -238,38 +265,23 @@ def judged(report: RecoveryReport) -> RecoveryReport:
     """Return the report of a complete recovery. Otherwise raise an error with the current state and the next command."""
     if report.outcome == "recovered":  # if a check of Kubernetes failed, the report's exit code says so
         return report
-    failed = []
-    if report.judgement is not None:
-        failed = [check for check in report.judgement.checks if not check.ok]
-    details = joined("; ", (formatted("{}: {}", check.name, check.detail) for check in failed))
+    details, cure = describe_failed(report.judgement.checks if report.judgement is not None else ())
     error: FleetRecoverError
     if report.outcome == "partial":
-        error = StoppedPartWay(_describe_partial(report, details), hint=report.again)
-    elif failed:
-        again = _("`fleetrecover verify` checks again; run the same command again to finish any missing steps")
-        cure = next((check.cure for check in failed if check.cure), again)
+        # The checks expect the hosts that remain to be absent, so what they found would only mislead.
+        message = _(
+            "the run has stopped, {data}; still to do: {rest}",
+            data=_describe_data(report.survivor),
+            rest=by_host({name: why for name, why in report.left_out.items() if name not in report.dead}),
+        )
+        error = StoppedPartWay(message, hint=report.next or report.again)
+    elif details:
         error = CheckFailed(_("all steps completed, but the final check failed: {bad}", bad=details), hint=cure)
     else:
         return report
     error.report = report  # type: ignore[union-attr]
-    raise error
-
-
-def _describe_partial(report: RecoveryReport, failed_checks: str) -> str:
-    """Say how far a run has come, and which hosts remain."""
-    state = _("the cluster is not available yet")
-    if report.judgement is not None and report.judgement.members:
-        members = counted(len(report.judgement.members), "member")
-        state = _("the cluster is available again with {members}", members=members)
-    message = _(
-        "{state}, {proof_kind}; still to do: {rest}",
-        state=state,
-        proof_kind=_describe_data(report.survivor),
-        rest=by_host(report.left_out),
-    )
-    if failed_checks:
-        message += _(" (failed checks: {bad})", bad=failed_checks)
-    return message
+    lost = {name: Unreachable(name, report.left_out[name]) for name in report.unreachable}
+    raise error.after({**lost, **report.failures} if report.outcome == "partial" else {})
 
 
 def _describe_data(choice: Choice | None) -> str:

@@ -12,21 +12,13 @@ from fleetrecover.apply.handlers import RECOVER
 from fleetrecover.apply.membership import remove_failed_learner
 from fleetrecover.apply.start import let_go
 from fleetrecover.checks.kubernetes import with_kubernetes
-from fleetrecover.cluster.certificates import files_missing
-from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.histories import SeenRevision
 from fleetrecover.cluster.interrupted import close_stale
-from fleetrecover.cluster.leaders import leading
 from fleetrecover.cluster.losses import Losses
-from fleetrecover.cluster.members import ClusterMember
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.diagnosis.advice import is_rke
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.kubernetes import judge_kubernetes
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.diagnosis.rules.certificates import NO_CERTIFICATES
-from fleetrecover.diagnosis.rules.hosts import obstacle
-from fleetrecover.diagnosis.rules.reachability import Again
 from fleetrecover.diagnosis.rules.symptoms import INCURABLE
 from fleetrecover.diagnosis.verification import Expectation, Verification, best_seen, expectation
 from fleetrecover.errors import (
@@ -40,7 +32,8 @@ from fleetrecover.flows.losses import losses_of_choice
 from fleetrecover.flows.observe import RecoverEnvironment, look
 from fleetrecover.flows.salvage import assemble
 from fleetrecover.flows.session import RunHandle
-from fleetrecover.language import _, formatted, joined
+from fleetrecover.language import _, formatted
+from fleetrecover.language.message import paragraphs
 from fleetrecover.planning.agreement import check_agreement, check_caught_up
 from fleetrecover.planning.alarms import stale_clients_warning
 from fleetrecover.planning.conclusion import (
@@ -48,8 +41,8 @@ from fleetrecover.planning.conclusion import (
     Excluded,
     conclude,
     excluded,
-    reduced_cluster_advice,
 )
+from fleetrecover.planning.ending import remaining_work
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.units import HOLD
 from fleetrecover.records.results import RecoveryReport, StepResult
@@ -58,7 +51,6 @@ from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kubernetes import await_servers, query_control_plane
 from fleetrecover.survey.verify import foretell, reads_all, verify
 from fleetrecover.survivor.choice import Choice
-from fleetrecover.util.text import by_host
 
 
 def _apply_fence(driver: Driver, fence: Stage, given_up: Sequence[str], serving_survivor: str | None) -> None:
@@ -91,6 +83,7 @@ class RecoveryRun:
     highest: SeenRevision | None = None  # the highest revision before any change
     method: str | None = None
     excluded: tuple[Excluded, ...] = ()
+    second_cluster: tuple[str, ...] = ()  # as in the first plan, which still knows the old members
     warning: str = ""  # for the clients of members whose content is replaced
     losses: Losses | None = None  # of a replacement that was confirmed during the run
 
@@ -117,6 +110,7 @@ class RecoveryRun:
 
         self.method = plan.method.name if plan.method else None
         self.excluded = excluded(survey, diagnosis, plan)
+        self.second_cluster = plan.second_cluster
         self.apply(self.driver_for(survey, plan), plan)
         if self.leaves_repair(diagnosis, plan):
             survey, plan = self.repair(plan)
@@ -129,7 +123,7 @@ class RecoveryRun:
         if causes and report.outcome == "recovered":
             report = _with_causes(report, causes)
         if self.warning:
-            report = replace(report, next=joined(" ", filter(None, (self.warning, report.next))))
+            report = replace(report, next=paragraphs([self.warning, report.next]))
         return report
 
     def prepare(self, survey: Survey, plan: Plan) -> None:
@@ -157,8 +151,8 @@ class RecoveryRun:
             self.env.confirm(survey, diagnosis, replace(plan, lost_objects=self.losses))
         except Refused as error:
             raise StoppedPartWay(
-                _("the cluster is available, but its members' contents differ. No member was replaced"),
-                hint=_("run the same command again"),
+                _("the replacement of {hosts} was not confirmed", hosts=", ".join(plan.joins)),
+                hint=_("run the same command again to review and confirm it"),
             ) from error
 
     def leaves_repair(self, diagnosis: Diagnosis, plan: Plan) -> bool:
@@ -227,8 +221,8 @@ class RecoveryRun:
                     run=plan.run,
                     details=error.problem,
                 ),
-                hint=_resume_or_undo_hint(error.hint, plan.run, undoable=plan.undoable),
-            ) from error
+                hint=error.hint,
+            ).after({}, undoable=plan.undoable) from error
 
     def apply(self, driver: Driver, plan: Plan) -> None:
         """Run the stages in order. A host that has failed is left alone, and the others continue."""
@@ -309,14 +303,22 @@ class RecoveryRun:
             missing=told.missing,
             hosts=len(seen.nodes),
             exit_code=_exit_code_after(told) if closed else 0,
-            next=""
-            if told.verdict is Verdict.HEALTHY
-            else _describe_remaining_work(told, rke=is_rke(seen), unable=_describe_unable(survey, plan)),
+            next=self.what_remains(survey, seen, plan, told),
             method=self.method,
             excluded=self.excluded,
             revision=plan.revision,
-            again=_resume_hint(seen, told.diagnosis.seats, self.options.dead),
+            dead=tuple(name for name in away if name in plan.dead),
+            unreachable=(*lost, *(name for name in plan.postponed if not survey.node(name).accessible)),
         )
+
+    def what_remains(self, survey: Survey, seen: Survey, plan: Plan, told: Conclusion) -> str:
+        """Return what is left for the operator to do, or "". `survey` is the plan's, and `seen` the last one."""
+        unable = {name: plan.left_out[name] for name in plan.unable}
+        if told.missing or unable or self.second_cluster:
+            return remaining_work(survey, seen, missing=told.missing, unable=unable, second_cluster=self.second_cluster)
+        if told.verdict is Verdict.HEALTHY:
+            return ""
+        return formatted("{}. {}", told.diagnosis.why, told.next)
 
     def verify_members(
         self, survey: Survey, plan: Plan, hosts: tuple[str, ...], away: dict[str, str]
@@ -357,7 +359,7 @@ def _with_causes(report: RecoveryReport, causes: Sequence[Finding]) -> RecoveryR
     return replace(
         report,
         exit_code=report.exit_code or Verdict.DEGRADED.exit_code,
-        next=joined(" ", filter(None, (*remaining, rest))),
+        next=paragraphs([*remaining, rest]),
         cause_remains=True,
     )
 
@@ -388,67 +390,10 @@ def as_closed(survey: Survey, run: str) -> Survey:
     return replace(survey, nodes=tuple(closed(node) for node in survey.nodes))
 
 
-def _resume_or_undo_hint(hint: str | None, run: str, *, undoable: bool = True) -> str:
-    """Return the hint on how to resume or undo a run that stopped part-way.
-
-    `hint` may name another command, so this one does not say to repeat the same.
-    """
-    back = _("; `fleetrecover undo {run}` rolls the run back", run=run) if undoable else ""
-    if hint:
-        return _("{hint}; `recover` then resumes the run{returned}", hint=hint, returned=back)
-    return _("fix that, then run the same command again to resume{returned}", returned=back)
-
-
 def _exit_code_after(told: Conclusion) -> int:
     """Return the exit code of a recovery that passed its check, from the diagnosis of the final survey."""
     serves = told.verdict in (Verdict.HEALTHY, Verdict.DEGRADED)
     return told.exit_code if serves else StoppedPartWay.code
-
-
-def _resume_hint(seen: Survey, members: Sequence[ClusterMember], dead: frozenset[str]) -> str:
-    """Return the hint for a run that stopped part-way. `dead` are the hosts already declared dead.
-
-    If no member is healthy it suggests `diagnose`, since the remaining hosts may have no usable data.
-    """
-    if not any(map(ssh_responds, seen.nodes)):
-        return RecoveryReport.again  # no host would remain if all were declared dead
-    # The leader is never offered for --dead: it can lead from another host, on a copy of its disk.
-    leaders = leading(seen)
-    not_offered = dead | {member.host for member in members if member.id in leaders}
-    silent = [node.name for node in seen.nodes if not ssh_responds(node) and node.name not in not_offered]
-    command = Again("recover" if seen.healthy else "diagnose", dead)
-    return formatted("{}{}", RecoveryReport.again, command.if_gone(silent))
-
-
-def _describe_unable(survey: Survey, plan: Plan) -> str:
-    """Say why each host with an obstacle was left out, and what brings it in."""
-    peer = survey.node(plan.survivor) if plan.survivor else next(iter(survey.healthy), None)
-    reasons: dict[str, dict[str, str]] = {}  # by advice, then by host
-    for host in plan.unable:
-        if not survey.node(host).containers and files_missing(survey.node(host)):
-            continue  # its advice depends on the recovered cluster
-        why, found = plan.left_out[host], obstacle(survey, survey.node(host), peer)
-        advice = _("fix that, then run `fleetrecover recover`")
-        if found is not None and found.message == why and found.advice:
-            advice = found.advice
-        reasons.setdefault(advice, {})[host] = why
-    told = [
-        _("Left out: {reasons} → {advice}.", reasons=by_host(why), advice=advice) for advice, why in reasons.items()
-    ]
-    return joined(" ", told)
-
-
-def _describe_remaining_work(told: Conclusion, *, rke: bool = False, unable: str = "") -> str:
-    """Describe what is left to do after a successful recovery, with the next command."""
-    lacking = [each.advice for each in told.diagnosis.findings if each.waits and each.code == NO_CERTIFICATES.code]
-    if lacking:
-        for_rke = _("Left out for lack of certificates: {advice}", advice=joined("; ", dict.fromkeys(lacking)))
-        return joined(" ", filter(None, (unable, for_rke)))
-    if unable:
-        return unable
-    if told.missing:
-        return reduced_cluster_advice(told.missing, len(told.judgement.members) + len(told.missing), rke=rke)
-    return formatted("{}. {}", told.diagnosis.why, told.next)
 
 
 def _with_proof(closing: Stage, proof: Proof | None) -> Stage:

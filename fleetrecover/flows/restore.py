@@ -23,8 +23,9 @@ from fleetrecover.flows.losses import losses_of_restore
 from fleetrecover.flows.restore_planner import RestoreEnvironment, RestoreOptions, RestorePlanner
 from fleetrecover.flows.restore_run import RestoreReport, RestoreRun
 from fleetrecover.flows.session import CHANGED, Flow, Observation, RunHandle, carry_out
-from fleetrecover.language import _, counted, formatted, joined, term
+from fleetrecover.language import _
 from fleetrecover.planning import restore as r
+from fleetrecover.planning.ending import describe_failed
 from fleetrecover.planning.restore_inputs import KIND, RestorePlan
 from fleetrecover.records.documents import stages_document
 from fleetrecover.util.signals import scratch
@@ -103,28 +104,12 @@ class _Restore(Flow[RestorePlan, RestoreReport]):
     def judged(self, result: RestoreReport) -> RestoreReport:
         """Return the report of a complete restore. Otherwise raise an error with the current state and the next command."""
         if not result.judgement.ok:
-            bad = joined(
-                "; ",
-                (
-                    formatted("{}: {}", term(check.name), check.detail)
-                    for check in result.judgement.checks
-                    if not check.ok
-                ),
-            )
-            raise CheckFailed(
-                _("the snapshot was restored, but the final check failed: {bad}", bad=bad),
-                hint=_("`fleetrecover verify` checks again; run the same command again to finish any missing steps"),
-            )
+            details, cure = describe_failed(result.judgement.checks)
+            message = _("the snapshot was restored, but the final check failed: {bad}", bad=details)
+            raise CheckFailed(message, hint=cure).after(result.failures)
         if result.failures:
             rest = by_host({name: error.message for name, error in result.failures.items()})
-            raise StoppedPartWay(
-                _(
-                    "the cluster is available again with {members}; still to do: {rest}",
-                    members=counted(len(result.judgement.members), "member"),
-                    rest=rest,
-                ),
-                hint=_("fix that, then run the same command again"),
-            )
+            raise StoppedPartWay(_("the snapshot was restored; still to do: {rest}", rest=rest)).after(result.failures)
         return result
 
 

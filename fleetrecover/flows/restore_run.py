@@ -18,7 +18,7 @@ from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.commands import probes
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.restore import restore_state
-from fleetrecover.diagnosis.advice import is_rke, rke_advice
+from fleetrecover.diagnosis.advice import is_rke
 from fleetrecover.diagnosis.kubernetes import KubernetesHealth, judge_kubernetes
 from fleetrecover.diagnosis.verification import Expectation, Verification, expectation
 from fleetrecover.errors import (
@@ -31,14 +31,13 @@ from fleetrecover.facts import Proof, Survey
 from fleetrecover.flows.restore_planner import RestoreEnvironment, RestorePlanner
 from fleetrecover.flows.session import RunHandle
 from fleetrecover.language import _
-from fleetrecover.planning.conclusion import reduced_cluster_advice
+from fleetrecover.planning.ending import remaining_work
 from fleetrecover.planning.restore_inputs import RestorePlan
 from fleetrecover.planning.units import HOLD, TOUCHING
 from fleetrecover.records.results import StepResult
 from fleetrecover.survey.kubernetes import await_servers, query_control_plane
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.verify import verify
-from fleetrecover.util.text import by_host
 
 
 @dataclass(frozen=True)
@@ -64,15 +63,13 @@ class RestoreReport:
         return replace(self.judgement, checks=(*self.judgement.checks, *self.kubernetes.checks))
 
 
-def _next(survey: Survey, plan: RestorePlan) -> str:
+def _next(survey: Survey, seen: Survey, plan: RestorePlan) -> str:
     """Return what to do about the former members. RKE still lists those that the inventory does not."""
-    if plan.unable:
-        reasons = by_host({name: plan.left_out[name] for name in plan.unable})
-        advice = _("fix that, then run `fleetrecover recover`")
-        return _("Left out: {reasons} → {advice}.", reasons=reasons, advice=advice)
-    if is_rke(survey) and (plan.left_out or plan.dropped):
-        return rke_advice((*plan.left_out, *plan.dropped))
-    return reduced_cluster_advice(tuple(plan.left_out), len(survey.nodes)) if plan.left_out else ""
+    missing = (*plan.left_out, *plan.dropped) if is_rke(seen) else tuple(plan.left_out)
+    if not missing:
+        return ""
+    unable = {name: plan.left_out[name] for name in plan.unable}
+    return remaining_work(survey, seen, missing=missing, unable=unable, second_cluster=plan.second_cluster)
 
 
 @dataclass
@@ -131,7 +128,7 @@ class RestoreRun:
             outcomes=tuple(self.outcomes),
             failures=dict(self.failures),
             kubernetes=judge_kubernetes(seen, query_control_plane(seen, self.means.transport), just_recovered=in_time),
-            next=_next(seen, plan),
+            next=_next(survey, seen, plan),
         )
 
     def after_hold(self, driver: Driver, held: s.Stage, plan: RestorePlan) -> tuple[Survey, RestorePlan]:

@@ -6,6 +6,7 @@ A Flow supplies the survey, the comparison of two surveys and the work. recover,
 - Nothing changes until the operator has confirmed, every node is locked, and a second survey matches what was
   confirmed. Without a prompt no time has passed, so a survey that was just taken is not repeated.
 - Everything after that is written to the run's journal, including an interruption, and the locks are released.
+- A run that stops is surveyed once more, and its error is worded from that survey by `planning.ending`.
 """
 
 from __future__ import annotations
@@ -25,12 +26,14 @@ from fleetrecover.apply.lease import NodeLease, make_holder
 from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.obstacles import cannot_write
 from fleetrecover.cluster.run_ids import run_paths
-from fleetrecover.errors import Refused, Undetermined, changing
+from fleetrecover.errors import CheckFailed, FleetRecoverError, Refused, StoppedPartWay, Undetermined, changing
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Transport
+from fleetrecover.planning.ending import LastLook, ending
 from fleetrecover.records.documents import losses_field
 from fleetrecover.records.journal import Journal
+from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import ReadCache
 from fleetrecover.util.run_names import started_at
 
@@ -133,6 +136,10 @@ class Flow(ABC, Generic[P, R]):
         """Return the result if it is a success; otherwise raise the matching error."""
         return result
 
+    def last_look(self, env: Environment) -> LastLook:
+        """Survey the nodes after the run has stopped."""
+        return LastLook(survey=take_survey(env.fleet, env.transport, logs=False))
+
 
 def carry_out(flow: Flow[P, R], means: Environment) -> R:
     """Run a flow from its first survey to its end.
@@ -159,7 +166,22 @@ def carry_out(flow: Flow[P, R], means: Environment) -> R:
         if isinstance(fresh, NothingToDo):
             return fresh.result
         flow.compare(agreed, fresh)
-        return _apply_and_record(flow, replace(fresh, losses=agreed.losses), means.fleet.cluster, lock.token)
+        try:
+            return _apply_and_record(flow, replace(fresh, losses=agreed.losses), means.fleet.cluster, lock.token)
+        except (StoppedPartWay, CheckFailed) as error:
+            _end(error, flow, means, fresh.run)
+            raise
+
+
+def _end(error: FleetRecoverError, flow: Flow[P, R], env: Environment, run: str) -> None:
+    """Give the error that has stopped a run the state of the cluster, and the advice that fits it."""
+    try:
+        last = flow.last_look(env)
+    except FleetRecoverError as problem:  # it must not hide the run's own error, or change the exit code
+        env.events.note(_("the state of the cluster is unknown: {problem}", problem=problem.problem))
+        return
+    error.message, error.hint = ending(error, last, run)
+    error.args = (error.message,)
 
 
 def _is_current(flow: Flow[P, R], surveyed_at: float) -> bool:

@@ -18,10 +18,11 @@ from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.suggestions import Rerun, recover_from
 from fleetrecover.errors import FleetRecoverError, Refused, StoppedPartWay, UsageError
 from fleetrecover.facts import RESEED, Survey
-from fleetrecover.flows.observe import RecoverEnvironment, look
-from fleetrecover.flows.session import CHANGED, Flow, NothingToDo, Observation, RunHandle, carry_out
+from fleetrecover.flows.observe import RecoverEnvironment, look, look_after_stop
+from fleetrecover.flows.session import CHANGED, Environment, Flow, NothingToDo, Observation, RunHandle, carry_out
 from fleetrecover.language import _, formatted
 from fleetrecover.language.message import map_fields
+from fleetrecover.planning.ending import LastLook
 from fleetrecover.planning.fingerprint import fingerprint
 from fleetrecover.planning.plan import Plan
 from fleetrecover.records.documents import diagnosis_document, plan_document
@@ -133,6 +134,9 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
                 raise stopped(self.task, outcome.node, outcome.error)
         return result
 
+    def last_look(self, env: Environment) -> LastLook:
+        return look_after_stop(self.means, self.wish)
+
 
 def _is_not_needed(survey: Survey, plan: Plan, task: str, host: str | None) -> bool:
     """Return whether a task of the runbook's loop has its turn and nothing to do. The loop is the same for every cluster."""
@@ -176,7 +180,7 @@ def stopped(task: str, node: str, error: FleetRecoverError) -> FleetRecoverError
         _("{task} on {node}: {error}", task=task, node=node, error=error.message),
         hint=(formatted("{}; ", error.hint) if error.hint else "")
         + _("nothing was lost, and the original data is preserved; run the same task again to resume"),
-    )
+    ).after({node: error})
 
 
 def ready(plan: Plan, task: str, host: str | None, options: str = "") -> tuple[tuple[s.Step, ...], str]:

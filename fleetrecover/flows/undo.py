@@ -7,7 +7,7 @@ survey.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -28,14 +28,16 @@ from fleetrecover.errors import (
     RemoteError,
     StoppedPartWay,
     Undetermined,
+    Unreachable,
 )
 from fleetrecover.facts import RESTORE, Survey
 from fleetrecover.flows.losses import losses_of_undo
-from fleetrecover.flows.session import Flow, NothingToDo, Observation, RunHandle, carry_out, unless_held
-from fleetrecover.language import _, formatted, joined, term
+from fleetrecover.flows.session import Environment, Flow, NothingToDo, Observation, RunHandle, carry_out, unless_held
+from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning import undo as u
 from fleetrecover.planning.clean import AcceptedLoss, CleanPlan, check_kept, make_clean
+from fleetrecover.planning.ending import LastLook, describe_failed, reconnect_advice
 from fleetrecover.records.documents import stages_document
 from fleetrecover.records.journal import Journal
 from fleetrecover.records.results import StepResult
@@ -106,7 +108,7 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
             survey = look_at_kept(survey, self.means.transport, run)
             plan = _plan(self.means, survey, run)
             if not plan.stages and agreed is None:
-                return NothingToDo(_nothing_left(plan))
+                return NothingToDo(_nothing_left(survey, plan))
             _refuse_blind(plan, self.accepted)
             return Observation(survey, run, plan)
 
@@ -135,6 +137,10 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
 
     def ended(self, result: UndoReport) -> Mapping[str, Any]:
         return {"outcome": result.outcome, "written_since": result.written_since}
+
+    def last_look(self, env: Environment) -> LastLook:
+        survey = take_survey(env.fleet, env.transport)
+        return LastLook(survey=survey, if_gone=_if_gone(u.silent_hosts(survey)))
 
 
 def _run_meant(survey: Survey, wanted: str) -> str:
@@ -226,13 +232,12 @@ def _same(agreed: u.UndoPlan, fresh: u.UndoPlan) -> bool:
     return fresh.nodes == agreed.nodes and set(fresh.held_back) == set(agreed.held_back) and known and not more
 
 
-def _rest(plan: u.UndoPlan) -> str:
-    """Return the hint for nodes that are not undone yet, including what to do if one is gone for good."""
-    again = _("fix that, then run the same command again: fleetrecover undo {run}", run=plan.run)
-    return again + Again("recover", frozenset()).if_gone(plan.silent)
+def _if_gone(silent: Sequence[str]) -> str:
+    """Return the way on if these hosts, which an undo needs, are gone for good."""
+    return Again("recover", frozenset()).if_gone(silent)
 
 
-def _nothing_left(plan: u.UndoPlan) -> UndoReport:
+def _nothing_left(survey: Survey, plan: u.UndoPlan) -> UndoReport:
     if plan.away:
         raise StoppedPartWay(
             _(
@@ -240,7 +245,7 @@ def _nothing_left(plan: u.UndoPlan) -> UndoReport:
                 run=plan.run,
                 hosts=by_host(plan.away),
             ),
-            hint=_rest(plan),
+            hint=reconnect_advice(survey, [survey.node(name) for name in plan.away]) + _if_gone(plan.silent),
         )
     return UndoReport(plan.run, "nothing", ())
 
@@ -257,8 +262,7 @@ def _judge_undo(
                 nodes=", ".join(n for n in plan.nodes if n not in away) or _("no node"),
                 hosts=by_host(away),
             ),
-            hint=_rest(plan),
-        )
+        ).after({name: Unreachable(name, why) for name, why in plan.away.items()} | failed)
     wrong = u.remains(take_survey(means.fleet, means.transport, logs=False), plan.run, plan.held_back)
     if wrong:
         raise CheckFailed(
@@ -319,8 +323,7 @@ class _Clean(Flow[CleanPlan, UndoReport]):
                     "not everything was removed: {error}",
                     error=joined("; ", (error.message for error in failed.values())),
                 ),
-                hint=_("fix that, then run the same command again: fleetrecover clean {run}", run=seen.run),
-            )
+            ).after(failed)
         return UndoReport(seen.run, "cleaned", tuple(seen.plan.frees), seen.plan.bytes, None, tuple(worker.outcomes))
 
     def ended(self, result: UndoReport) -> Mapping[str, Any]:
@@ -335,10 +338,7 @@ def _look_to_clean(means: UndoEnvironment, wanted: str, accepted: AcceptedLoss) 
         run = _run_meant(survey, wanted)
         plan = make_clean(survey, run)
         if not judgement.ok:
-            bad = joined(
-                "; ",
-                (formatted("{}: {}", term(check.name), check.detail) for check in judgement.checks if not check.ok),
-            )
+            bad, __ = describe_failed(judgement.checks)
             raise Refused(
                 _(
                     "the cluster is not healthy, so the backups may still be needed; nothing was removed ({bad})",
@@ -352,4 +352,6 @@ def _look_to_clean(means: UndoEnvironment, wanted: str, accepted: AcceptedLoss) 
 
 
 def _worker(means: UndoEnvironment, survey: Survey, token: str, journal: Journal) -> Driver:
-    return Driver(survey, means.transport, token, journal, means.events, means.sleep, means.clock, handlers=UNDO)
+    driver = Driver(survey, means.transport, token, journal, means.events, means.sleep, means.clock, handlers=UNDO)
+    driver.undoable = False
+    return driver

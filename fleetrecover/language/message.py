@@ -173,6 +173,25 @@ def listed(items: Sequence[str], then: str) -> str:
     return joined("", [*rows, _line_break("; ", "\n"), then])
 
 
+def numbered(title: str, steps: Sequence[str]) -> str:
+    r"""Join steps that are taken in order. On a terminal, each gets a line of its own.
+
+    >>> text = numbered("To do:", ["stop it", "start it"])
+    >>> text, with_line_breaks(text)
+    ('To do: (1) stop it; (2) start it.', 'To do:\n1. stop it\n2. start it')
+    """
+    pieces = [title]
+    for number, step in enumerate(steps, 1):
+        separator = " " if number == 1 else "; "
+        pieces += [_line_break(f"{separator}({number}) ", f"\n{number}. "), step]
+    return joined("", [*pieces, _line_break(".", "")])
+
+
+def paragraphs(texts: Iterable[str]) -> str:
+    """Join the texts that are not empty with spaces. On a terminal, each begins a line."""
+    return joined(_line_break(" ", "\n"), filter(None, texts))
+
+
 def with_line_breaks(text: str) -> str:
     """Return a message as a terminal shows it: see `listed`."""
     if not any(isinstance(value, _LineBreak) for value in field_values(text)):

@@ -30,7 +30,7 @@ def start_stages(ctx: PlanContext, names: tuple[str, ...]) -> list[Stage | None]
     votes = election_candidate(ctx.survey, first, term, names)
     # A reset does not help members that already ran without electing a leader: the cause is between them.
     ran = can_elect(ctx.survey, ctx.members, [name for name in names if ctx.survey.node(name).up])
-    wait = AwaitQuorum(*ctx.where(first), names, else_reset=not ran, candidate=votes)
+    wait = AwaitQuorum(*ctx.where(first), names, else_reset=not ran and ctx.options.survivor is None, candidate=votes)
     others = [n for n in ctx.survey.nodes if n.name not in names and n.accessible and not ctx.is_dead(n)]
     # A running member that has lost acknowledged entries could elect a leader that lacks them, so it is stopped first.
     running = [node for node in others if node.living]

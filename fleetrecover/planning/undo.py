@@ -203,6 +203,13 @@ def _stages(survey: Survey, run: str, kind: str, todo: Sequence[NodeFacts], star
     ]
 
 
+def silent_hosts(survey: Survey) -> tuple[str, ...]:
+    """Return the hosts that do not respond at all, if another host has a WAL to recover from."""
+    if not any(node.log for node in survey.nodes):
+        return ()
+    return tuple(node.name for node in survey.nodes if not ssh_responds(node))
+
+
 def make_undo(survey: Survey, run: str, states: Mapping[str, RestoreState] | None = None) -> UndoPlan:
     """Return the plan. `states` is what a restore has left on each node. Raises Refused if undoing the run would do harm."""
     kept = {node.name: run_dir for node in survey.nodes if (run_dir := node.keep(run)) is not None}
@@ -246,7 +253,7 @@ def make_undo(survey: Survey, run: str, states: Mapping[str, RestoreState] | Non
         lowers_revision=_was_bumped(survey, run) or any(note.get("bump") for note in installed),
         was_available=next((note.get("available") for note in installed), None),
         serving=bool(survey.healthy),
-        silent=tuple(node.name for node in survey.nodes if not ssh_responds(node) and any(n.log for n in survey.nodes)),
+        silent=silent_hosts(survey),
         lost_objects=None,
         **left_behind(survey, run),
     )

@@ -8,8 +8,7 @@ from dataclasses import dataclass, field
 from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.verification import Verification
-from fleetrecover.errors import FleetRecoverError
-from fleetrecover.language import _
+from fleetrecover.errors import AGAIN, FleetRecoverError
 from fleetrecover.planning.conclusion import Excluded
 from fleetrecover.planning.plan import RevisionChange
 from fleetrecover.survivor.choice import Choice
@@ -40,7 +39,7 @@ class RecoveryReport:
     - `exit_code`: the exit code if the recovery ended without an error. `next`: what is left to do, if anything.
     - `method`: how quorum was restored, if it was permanently lost.
     - `excluded`: why each other host was not chosen or is left out.
-    - `again`: the hint to show if the recovery stopped part-way.
+    - `again`: the hint to show if the recovery stopped part-way, and nothing has better advice.
     - `revision`: what was done about the revision, if the cluster was rebuilt from a survivor.
     """
 
@@ -62,11 +61,13 @@ class RecoveryReport:
     next: str = ""
     method: str | None = None
     excluded: tuple[Excluded, ...] = ()
-    again: str = _("fix that, then run the same command again")
+    again: str = AGAIN
     losses: Losses | None = None
     revision: RevisionChange | None = None
     loss_window: LossWindow | None = None
     cause_remains: bool = field(default=False, kw_only=True)  # `next` names one that no recovery cures
+    dead: tuple[str, ...] = field(default=(), kw_only=True)  # the hosts that were declared dead
+    unreachable: tuple[str, ...] = field(default=(), kw_only=True)  # the other hosts in `left_out` that did not respond
 
     @property
     def keeps(self) -> bool:

@@ -20,6 +20,7 @@ from fleetrecover.diagnosis.verification import Verification
 from fleetrecover.errors import without_host
 from fleetrecover.facts import UNMOUNTED, Certificate, NodeFacts, Survey
 from fleetrecover.language import Translated, _, counted, formatted, joined, padded, term
+from fleetrecover.language.message import with_line_breaks
 from fleetrecover.model import Fleet
 from fleetrecover.planning.conclusion import Conclusion, blocked_by, blocking_cause, non_voters, what_next
 from fleetrecover.planning.plan import Plan
@@ -329,7 +330,7 @@ def print_report(out: Console, report: RecoveryReport, *, whole: bool = False) -
         )
         return
     if report.judgement is not None:
-        print_verification(out, report.judgement, whole=whole)
+        print_verification(out, report.judgement, whole=whole, dead=report.dead)
     out.print()
     prose(out, _result(report), then="  ", style="bold")
     if whole:
@@ -338,9 +339,8 @@ def print_report(out: Console, report: RecoveryReport, *, whole: bool = False) -
         prose(out, line, then="  ")
     if warning := revision_warning(report.revision):
         prose(out, warning, then="  ", style="bold yellow")
-    print_follow_up(out, report.run, backups=report.outcome == "recovered" and bool(report.keeps))
-    if report.next:
-        prose(out, report.next, then="  ", style="bold yellow")
+    backups = report.outcome == "recovered" and bool(report.keeps)
+    print_follow_up(out, report.run, backups=backups, complete=not report.left_out, remaining=report.next)
 
 
 def print_times(out: Console, writable: float | None, complete: float | None) -> None:
@@ -349,31 +349,34 @@ def print_times(out: Console, writable: float | None, complete: float | None) ->
         out.print(_("Writable after {writable} s, complete after {complete} s.", writable=writable, complete=complete))
 
 
-def print_follow_up(out: Console, run: str, *, backups: bool) -> None:
-    """Print the commands for after a run: its report, and with `backups` their deletion."""
+def print_follow_up(out: Console, run: str, *, backups: bool, complete: bool = True, remaining: str = "") -> None:
+    """Print the commands for after a run: its report, with `backups` their deletion, and the `remaining` work."""
     short = short_id(run)
     prose(out, f"`fleetrecover report {short} --html report.html`", first=padded(_("Report:"), 17), then=" " * 17)
     if backups:
-        prose(out, padded(_("Delete backups:"), 17) + f"`fleetrecover clean {short}`", then=" " * 17)
+        clean = f"`fleetrecover clean {short}`"
+        if not complete:  # `clean` refuses until then
+            clean = _("{command} (once every host is a member)", command=clean)
+        prose(out, padded(_("Delete backups:"), 17) + clean, then=" " * 17)
+    if remaining:
+        out.print()
+        prose(out, with_line_breaks(remaining), style="bold yellow")
 
 
-def print_verification(out: Console, verification: Verification, *, whole: bool) -> None:
-    """Print how many checks passed, and the others. `whole` lists every check."""
-    passed = [check for check in verification.checks if check.status == "ok"]
+def print_verification(out: Console, verification: Verification, *, whole: bool, dead: Sequence[str] = ()) -> None:
+    """Print how many checks passed, and the others. `whole` lists every check. No check is held against a `dead` host."""
+    checks = []
+    for check in verification.checks:
+        lacks_only_dead = bool(check.unseen) and set(check.unseen) <= set(dead)
+        checks.append(replace(check, unknown=False) if lacks_only_dead else check)
+    others = [check for check in checks if check.status != "ok"]
+    passed = len(checks) - len(others)
     prose(
-        out,
-        _(
-            "Verify: {passed_count} of {checks_count} checks passed",
-            passed_count=len(passed),
-            checks_count=len(verification.checks),
-        ),
+        out, _("Verify: {passed_count} of {checks_count} checks passed", passed_count=passed, checks_count=len(checks))
     )
-    print_judgement(
-        out,
-        verification
-        if whole
-        else replace(verification, checks=tuple(check for check in verification.checks if check not in passed)),
-    )
+    print_judgement(out, replace(verification, checks=tuple(checks if whole else others)))
+    if dead:
+        prose(out, _("Declared dead, and not checked: {hosts}", hosts=", ".join(dead)), then="  ")
 
 
 def _result(report: RecoveryReport) -> str:
@@ -389,7 +392,7 @@ def _result(report: RecoveryReport) -> str:
         return _(
             "{members} of {hosts} members are available, but the cause remains.", members=members, hosts=report.hosts
         )
-    hashes = _(", hashes match") if report.judgement.hash_equal else ""
+    hashes = _(", hashes match") if report.judgement.hash_equal and members > 1 else ""
     raised = _(" (raised)") if report.revision is not None and report.revision.bump else ""
     return _(
         "Recovered: {members} of {hosts} members healthy at revision {revision_after}{raised}{hashes}.",

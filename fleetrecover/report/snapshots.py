@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 from rich.console import Console
 
 from fleetrecover.language import _, counted, joined, term
+from fleetrecover.planning.left_out import second_cluster_warning
 from fleetrecover.records.documents import SCHEMA, checks_document, losses_field, stages_document
 from fleetrecover.report.confirmation import restore_word
 from fleetrecover.report.console import print_follow_up, print_lines, print_stages, print_times, print_verification
@@ -259,7 +260,7 @@ def preview_document(survey: Survey, plan: RestorePlan) -> dict[str, Any]:
 def print_restored(out: Console, report: RestoreReport, *, whole: bool = False) -> None:
     """Print the result of a restore. `whole` adds the checks that passed, the snapshot's hash and the times."""
     members = len(report.judgement.members)
-    print_verification(out, report.verification, whole=whole)
+    print_verification(out, report.verification, whole=whole, dead=report.plan.dead)
     out.print()
     result = _(
         "Restored: {members} of {hosts} members healthy at revision {revision}.",
@@ -277,9 +278,10 @@ def print_restored(out: Console, report: RestoreReport, *, whole: bool = False) 
         prose(out, tested)
     if whole:
         print_times(out, report.seconds_to_writable, report.seconds_to_whole)
-    if report.next:
-        prose(out, report.next)
-    print_follow_up(out, report.run, backups=True)
+    remaining = report.next
+    if report.plan.second_cluster and not remaining:  # the old members are not in the inventory
+        remaining = _("{sentence}.", sentence=second_cluster_warning(report.plan.second_cluster))
+    print_follow_up(out, report.run, backups=True, complete=not report.plan.left_out, remaining=remaining)
 
 
 def restored_document(cluster: str, report: RestoreReport) -> dict[str, Any]:

@@ -122,6 +122,7 @@ def prose(
         out.print(Translated(shown), soft_wrap=True)
 
 
+_LIST_MARKER = re.compile(r"- |\d+\. ")
 _TO_PASTE = re.compile(r"`([a-z][^` ]*(?: [^` ]+){3,})`[.,;。，；]? *")
 """Matches a command of four words or more, and the punctuation after it. A shorter one is typed from memory."""
 
@@ -133,12 +134,14 @@ def terminal_lines(text: str, width: int, first: str, then: str) -> list[str]:
     """
     lines: list[str] = []
     for paragraph in visible(told(with_line_breaks(text))).split("\n"):
-        hanging = then + GAP if paragraph.startswith("- ") else then
+        marker = _LIST_MARKER.match(paragraph)
+        hanging = then + " " * marker.end() if marker else then
         for at, piece in enumerate(_TO_PASTE.split(paragraph)):
             if at % 2:
-                lines += _command_lines(piece, width, then + GAP if lines else first, then + GAP)
+                lines += _command_lines(piece, width, hanging + GAP if lines else first, hanging + GAP)
             elif piece or not paragraph:
-                lines += wrapped(piece.rstrip(), width, then if lines else first, hanging)
+                indent = hanging if at else then
+                lines += wrapped(piece.rstrip(), width, indent if lines else first, hanging)
     return lines
 
 

@@ -21,6 +21,7 @@ from fleetrecover.etcd.snapshot import TRAILER, has_trailer
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _
 from fleetrecover.model import Transport
+from fleetrecover.planning.ending import reconnect_advice
 from fleetrecover.snapshots.transfer import Obtained, Progress, accepted, fetch, look_inside, sha256_of
 from fleetrecover.survey.reader import NodeReader
 
@@ -51,7 +52,7 @@ class MemberFetcher:
         if not node.accessible:
             why = node.problem.message if node.problem else _("{name} cannot be inspected", name=name)
             raise Undetermined(
-                _("{message}; nothing was changed", message=why), hint=_("fix that, then run the same command again")
+                _("{message}; nothing was changed", message=why), hint=reconnect_advice(self.survey, [node])
             )
         size = NodeReader(node.host, self.transport).read(commands.file_size(path))
         if not size:

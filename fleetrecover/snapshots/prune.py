@@ -12,6 +12,7 @@ from fleetrecover.commands.schedule import PREFIX
 from fleetrecover.errors import Refused, RemoteError, StoppedPartWay
 from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Fleet, Host, Transport
+from fleetrecover.planning.ending import advice_of
 from fleetrecover.remote import fan_out
 from fleetrecover.snapshots import schedule
 from fleetrecover.snapshots.bucket import BucketStore
@@ -195,5 +196,5 @@ def apply(fleet: Fleet, transport: Transport, pruning: Pruning) -> None:
     if failed:
         raise StoppedPartWay(
             _("some snapshots could not be removed: {failed}", failed=joined("; ", failed)),
-            hint=_("run the same command again to resume"),
+            hint=advice_of(found.values()),
         )

@@ -25,6 +25,7 @@ from fleetrecover.errors import CommandFailed, InputError, Refused, RemoteError,
 from fleetrecover.facts import NodeFacts
 from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Fleet, Host, Transport
+from fleetrecover.planning.ending import advice_of
 from fleetrecover.remote import fan_out, look_at
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.permissions import refuse_without_snapshots
@@ -94,9 +95,7 @@ def schedule(fleet: Fleet, transport: Transport, events: Events, wanted: Schedul
             )
     if failed:
         told = joined("; ", (formatted("{}: {}", name, why) for name, why in failed.items()))
-        raise StoppedPartWay(
-            _("not scheduled everywhere: {details}", details=told), hint=_("run the same command again to resume")
-        )
+        raise StoppedPartWay(_("not scheduled everywhere: {details}", details=told), hint=advice_of(found.values()))
     return rows
 
 
@@ -134,7 +133,7 @@ def unschedule(fleet: Fleet, transport: Transport) -> tuple[ScheduleRow, ...]:
         told = joined("; ", (formatted("{}: {}", name, why) for name, why in failed.items()))
         raise StoppedPartWay(
             _("the schedule is still on some nodes: {details}", details=told),
-            hint=_("run the same command again to resume"),
+            hint=advice_of(found.values()),
         )
     return rows
 

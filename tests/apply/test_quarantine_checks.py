@@ -237,4 +237,4 @@ def test_a_wait_in_vain_says_what_each_member_says_the_reason_first(tmp_path: Pa
     assert "--survivor" in (caught.value.hint or "")
     with pytest.raises(FleetRecoverError) as caught:
         work.do(replace(step, else_reset=False))
-    assert "fleetrecover undo r1" in (caught.value.hint or "") and "--survivor" not in (caught.value.hint or "")
+    assert "docker logs" in (caught.value.hint or "") and "--survivor" not in (caught.value.hint or "")

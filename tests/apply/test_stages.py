@@ -144,7 +144,8 @@ def test_a_failure_on_a_node_that_the_rest_needs_stops_the_run(bench: Bench, bes
     with pytest.raises(StoppedPartWay) as stopped:
         bench.stage([keep(2)], *[[keep(1)]] * beside, essential=["etcd2"])
     assert stopped.value.message.startswith("Keep the data: etcd2: keep-data: the destination already contains data")
-    assert (stopped.value.hint or "").startswith("nothing was lost")
+    assert "nothing was lost" in (stopped.value.hint or "")
+    assert (stopped.value.failures["etcd2"].hint or "").startswith("stop whatever starts etcd on etcd2")
 
 
 def test_another_run_that_has_taken_a_node_over_ends_this_one_whatever_the_node(bench: Bench) -> None:

@@ -19,10 +19,11 @@ from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
 from fleetrecover.diagnosis.verification import expectation
 from fleetrecover.errors import Degraded, InputError
 from fleetrecover.facts import Container, Problem, RunDir, RunManifest, Survey
-from fleetrecover.flows import observe, recover_run, salvage
+from fleetrecover.flows import observe, salvage
 from fleetrecover.flows import recover as flow
 from fleetrecover.flows.observe import RecoverEnvironment
 from fleetrecover.planning.conclusion import combine, conclude
+from fleetrecover.planning.ending import offer_dead
 from fleetrecover.steps import RemoveMember
 from tests.diagnosis.builders import DOWN, assert_blocked, rebootstrapped_member, unreachable_node
 from tests.fakes.logs import log
@@ -97,9 +98,9 @@ def test_dead_is_never_advised_for_the_host_of_the_leader() -> None:
     assert "--dead" not in "; ".join(told(led)[1:])
     again = "`fleetrecover recover --dead etcd3`"
     for where, said in ((seen, True), (led, False)):
-        assert (again in recover_run._resume_hint(where, live_seats(where, where.nodes), frozenset())) is said
+        assert (again in offer_dead(where, live_seats(where, where.nodes), frozenset())) is said
     nobody = survey(unreachable_node(1), unreachable_node(2))
-    assert "--dead" not in recover_run._resume_hint(nobody, (), frozenset()), "nobody is left to go on with"
+    assert "--dead" not in offer_dead(nobody, (), frozenset()), "nobody is left to go on with"
 
 
 def test_dead_is_never_advised_for_a_host_that_rejects_the_login() -> None:

@@ -36,6 +36,7 @@ from tests.fakes.recovery import finish
 from tests.fakes.surveys import container, database, members, node, status, survey
 from tests.fakes.transport import FakeTransport, failed
 from tests.flows.builders import Scenario, recovered_survey, scenario
+from tests.planning.builders import with_node
 
 __all__ = ["scenario"]
 
@@ -507,13 +508,15 @@ def test_a_reseed_cannot_be_run_step_by_step(scenario: Callable[..., Scenario]) 
 
 
 def test_an_obstacle_to_a_reseed_is_refused_before_the_fence_and_stops_the_run_after_it(
-    scenario: Callable[..., Scenario],
+    scenario: Callable[..., Scenario], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     seen = scenario(to_reseed(downgrade="3.4.0"))
     with pytest.raises(Refused, match=r"a downgrade to 3\.4\.0 is enabled"):
         flow.recover(seen.means(), RecoverOptions(method=RESEED))
     assert seen.done == []
-    seen = scenario(to_reseed(), to_reseed(), to_reseed(downgrade="3.4.0"))
+    monkeypatch.setattr(observe, "new_run", lambda *_: "r1")
+    recorded = with_node(to_reseed(downgrade="3.4.0"), "n1", keeps=(RunDir("r1", "/kept/r1", None),))
+    seen = scenario(to_reseed(), to_reseed(), recorded)
     with pytest.raises(StoppedPartWay, match=r"a downgrade to 3\.4\.0 is enabled") as caught:
         flow.recover(seen.means(), RecoverOptions(method=RESEED))
     assert {done.partition(" ")[0] for done in seen.done} == {"OpenRun", "Fence"}

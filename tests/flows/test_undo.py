@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 
+from fleetrecover.diagnosis.verification import CheckResult
 from fleetrecover.errors import Refused
 from fleetrecover.facts import KeptData, Survey
 from fleetrecover.flows import session, undo
@@ -49,9 +50,7 @@ class World:
 
     def judged(self) -> SimpleNamespace:
         whole = len(self.fleet.live) == len(self.fleet.nodes)
-        return SimpleNamespace(
-            ok=whole, checks=() if whole else (SimpleNamespace(name="members", detail="?", ok=False),)
-        )
+        return SimpleNamespace(ok=whole, checks=() if whole else (CheckResult(name="members", detail="?", ok=False),))
 
     @property
     def means(self) -> Any:

@@ -239,7 +239,7 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
     fleetrecover.flows.new_hosts: {"_latest_attachments": lambda *_: Attachments()},  # a world has no snapshots
     fleetrecover.flows.new_hosts.DefinitionFinder: {"_left_by_a_run": lambda *_: None},  # nor files to read
     fleetrecover.flows.salvage: {"take_hashes": hashes_of},
-    fleetrecover.flows.session: {"hold_nodes": held, "Journal": NoJournal},
+    fleetrecover.flows.session: {"hold_nodes": held, "Journal": NoJournal, "take_survey": survey_of},
     fleetrecover.survey.verify: {"take_survey": survey_of, "take_hashes": hashes_of},
     fleetrecover.apply.driver: {"fan_out": in_order},
     fleetrecover.snapshots.advice: {"advised": lambda _f, _t, _s, diagnosis, _m=None: diagnosis},

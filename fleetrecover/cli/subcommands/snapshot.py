@@ -105,13 +105,15 @@ def save(
             saved=saved.name,
             upload_error=saved.upload_error,
         )
+        first = _("check the bucket, its credentials and the network")
     elif missing:
+        first = _("make each of those nodes reachable, with room in its snapshot directory")
         problem = _(
             "the snapshot {saved} is good, but it is not on every node: {details}", saved=saved.name, details=missing
         )
     else:
         return
-    finish = _("fix that, then finish the save: `fleetrecover snapshot save {name}`", name=saved.name)
+    finish = _("{steps}, then finish the save: `fleetrecover snapshot save {name}`", steps=first, name=saved.name)
     if settings.json:  # An error would add a second document to stdout.
         say(formatted("{} → {}", problem, finish))
         raise typer.Exit(StoppedPartWay.code)

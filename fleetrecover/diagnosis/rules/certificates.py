@@ -11,6 +11,7 @@ from fleetrecover.commands.causes import KUBEADM_DIRECTORY, KUBEADM_FILES, KUBEL
 from fleetrecover.diagnosis.advice import is_rke, on_hosts, permission_advice_for, rke_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import OnHost, suggest
+from fleetrecover.errors import SAME_COMMAND
 from fleetrecover.facts import Certificate, FileFault, NodeFacts, Survey
 from fleetrecover.language import N_, _, formatted, joined
 from fleetrecover.runtime import manual
@@ -20,7 +21,7 @@ BAD_FILE = FindingType(
     "certificate-file",
     Severity.ERROR,
     "{node}: {path} {problem}",
-    N_("restore the matching file from a backup, or reissue the certificate and key, then run the same command again"),
+    N_("restore the matching file from a backup, or reissue the certificate and key, then run {again}"),
     check="certificates",
 )
 
@@ -75,7 +76,8 @@ def _file_finding(survey: Survey, node: NodeFacts, fault: FileFault) -> Finding:
 
 
 RENEW = _(
-    "renew it (RKE: `{rotate}`, Rancher: Rotate Certificates), then run the same command again",
+    "renew it (RKE: `{rotate}`, Rancher: Rotate Certificates), then run {again}",
+    again=SAME_COMMAND,
     rotate=manual.rke_rotate_certificates(),
 )
 
@@ -119,14 +121,14 @@ _KUBEADM_EXPIRED = CERTIFICATE_EXPIRED.variant(N_("{node}: certificates in {dire
 
 NOT_YET_VALID = CERTIFICATE_EXPIRED.variant(
     N_("{node}: certificate {path} is not valid before {time}"),
-    N_("{node}'s clock shows {now}: correct it (chrony, timedatectl), then run the same command again"),
+    N_("{node}'s clock shows {now}: correct it (chrony, timedatectl), then run {again}"),
 )
 
 CA_EXPIRED = FindingType(
     "certificate-ca-expired",
     Severity.ERROR,
     N_("{certificate} was issued by a CA that expired {time}, so TLS connections with it fail for members and clients"),
-    N_("renew the CA and its certificates, then run the same command again"),
+    N_("renew the CA and its certificates, then run {again}"),
     headline=True,
 )
 

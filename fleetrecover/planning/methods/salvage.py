@@ -43,7 +43,9 @@ def salvage_method(ctx: PlanContext, reseed: ReseedSpec | Sequence[Refusal]) -> 
                 damaged=damaged,
                 reasons=join_reasons(reseed),
             ),
-            hint=_("fix that and run the same command again, or see `fleetrecover snapshot list`"),
+            hint=_(
+                "remove each of these obstacles and run the same command again, or see `fleetrecover snapshot list`"
+            ),
         )
     return Method(
         RESEED,

@@ -1,0 +1,34 @@
+"""Released functions that worded the end of a recovery, which `planning.ending` now does."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from fleetrecover.cluster.members import ClusterMember
+from fleetrecover.errors import AGAIN
+from fleetrecover.facts import Survey
+from fleetrecover.language import _, formatted
+from fleetrecover.planning.conclusion import Conclusion, reduced_cluster_advice
+from fleetrecover.planning.ending import offer_dead
+
+
+def go_on_or_back(hint: str | None, run: str, *, undoable: bool = True) -> str:
+    """Return the hint on how to resume or undo a run that stopped part-way."""
+    back = _("; `fleetrecover undo {run}` rolls the run back", run=run) if undoable else ""
+    if hint:
+        return _("{hint}; `recover` then resumes the run{returned}", hint=hint, returned=back)
+    return AGAIN + back
+
+
+def once_more(seen: Survey, members: Sequence[ClusterMember], dead: frozenset[str]) -> str:
+    """Return the hint for a run that stopped part-way. `dead` are the hosts already declared dead."""
+    return AGAIN + offer_dead(seen, members, dead)
+
+
+def rest_to_do(told: Conclusion, *, rke: bool = False, unable: str = "") -> str:
+    """Describe what is left to do after a successful recovery, with the next command."""
+    if unable:
+        return unable
+    if told.missing:
+        return reduced_cluster_advice(told.missing, len(told.judgement.members) + len(told.missing), rke=rke)
+    return formatted("{}. {}", told.diagnosis.why, told.next)

@@ -1,0 +1,239 @@
+"""The last words of every command that changes etcd: how many members take writes, and what to do next.
+
+They are made from the last survey and from each failure's own advice, never from what the plan meant to achieve. The
+same command is named again only if it can now get further, or after the step that lets it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+
+from fleetrecover.cluster.alarms import alarms_of
+from fleetrecover.cluster.certificates import files_missing
+from fleetrecover.cluster.declared_dead import ssh_responds
+from fleetrecover.cluster.leaders import leading
+from fleetrecover.cluster.members import ClusterMember, live_seats, quorum, voting
+from fleetrecover.cluster.runs import can_undo
+from fleetrecover.diagnosis.advice import engine_advice, is_rke
+from fleetrecover.diagnosis.finding import Finding
+from fleetrecover.diagnosis.rules.hosts import obstacle
+from fleetrecover.diagnosis.rules.reachability import Again
+from fleetrecover.diagnosis.rules.symptoms import INCURABLE, WRONG_OWNER
+from fleetrecover.diagnosis.suggestions import RECOVER, Rerun, suggest, with_dead
+from fleetrecover.diagnosis.verification import CheckResult
+from fleetrecover.errors import FleetRecoverError, OutcomeUnknown, Refused, RemoteError, Undetermined, Unreachable
+from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.language import _, formatted, joined, ngettext, term
+from fleetrecover.language.message import Message, numbered, paragraphs
+from fleetrecover.planning.left_out import second_cluster_warning
+from fleetrecover.runtime import manual
+from fleetrecover.util.run_names import short_id
+from fleetrecover.util.text import by_host
+
+# --- a run that has stopped ---
+
+
+@dataclass(frozen=True, kw_only=True)
+class LastLook:
+    """What a command sees after its run has stopped."""
+
+    survey: Survey
+    refusal: FleetRecoverError | None = None  # what the same command would now be refused with
+    findings: tuple[Finding, ...] = ()
+    if_gone: str = ""  # the clause that offers `--dead` for the silent hosts
+
+
+def ending(error: FleetRecoverError, last: LastLook, run: str) -> tuple[str, str]:
+    """Return the message and the advice for the error that has stopped a run."""
+    message = paragraphs([_("{sentence}.", sentence=error.message), _availability(last.survey)])
+    steps = _steps_after(error, last, run)
+    advice = steps[0] if len(steps) == 1 else numbered(_("Left to do:"), steps)
+    is_recorded = any(node.keep(run) is not None for node in last.survey.nodes)
+    if error.undoable and is_recorded and can_undo(last.survey, run):
+        advice += _("; or roll back: `fleetrecover undo {run}` (the original data is preserved)", run=run)
+    return message, advice
+
+
+def _availability(survey: Survey) -> str:
+    """Count the members that take writes. A member with an alarm still answers reads, and so passes for healthy."""
+    alarms = alarms_of(survey.healthy)
+    if alarms:
+        return _("No member takes writes, because of the alarm {alarms}.", alarms=", ".join(sorted(alarms)))
+    writable = len(survey.healthy)
+    if writable:
+        members = max(writable, len(voting(live_seats(survey, survey.healthy))))
+        return ngettext(
+            "The cluster is available: {writable} member of {members} takes writes.",
+            "The cluster is available: {writable} members of {members} take writes.",
+            writable,
+            writable=writable,
+            members=members,
+        )
+    unseen = [node.name for node in survey.nodes if not node.accessible]
+    if unseen:
+        return _("No member is known to take writes ({hosts} could not be checked).", hosts=", ".join(unseen))
+    return _("No member takes writes.")
+
+
+def _steps_after(error: FleetRecoverError, last: LastLook, run: str) -> list[str]:
+    """Return at least one thing to do."""
+    # A step can fail because of another host than its own, such as the source of a copy.
+    failures = [(each.host if isinstance(each, RemoteError) else name, each) for name, each in error.failures.items()]
+    away = {node.name: node for node in last.survey.nodes if not node.accessible}
+    steps = []
+    for host, failure in failures:
+        if host in away:
+            continue
+        cures = _cures(host, failure, last)
+        if not cures and last.refusal is None:
+            cures = [_without_cure(host, failure, run)]
+        steps += cures
+    lost = [node for name, node in away.items() if name in dict(failures)]
+    if last.refusal is not None:
+        advice = last.refusal.hint or _SEE_DIAGNOSIS
+        if not isinstance(error.__cause__, Refused | Undetermined):  # otherwise the message has named the problem
+            advice = _("the run is blocked, because {problem} → {advice}", problem=last.refusal.problem, advice=advice)
+        steps.append(advice)
+    elif lost:
+        steps.append(reconnect_advice(last.survey, lost) + last.if_gone)
+    return list(dict.fromkeys(steps)) or [error.hint or _SEE_DIAGNOSIS]
+
+
+_SEE_DIAGNOSIS = _("`fleetrecover diagnose` shows the cause and the next step")
+
+
+def _cures(host: str, failure: FleetRecoverError, last: LastLook) -> list[str]:
+    """Return the advice for the causes that the last survey shows on an accessible host, and the failure's own."""
+    causes = [each for each in last.findings if each.node == host and each.code in (*INCURABLE, WRONG_OWNER.code)]
+    cures = [formatted("{} → {}", each.message, each.advice) for each in causes]
+    # The advice for a lost connection is outdated, because the host has answered the last survey.
+    if failure.hint and not isinstance(failure, Unreachable):
+        cures.append(failure.hint)
+    return cures
+
+
+def _without_cure(host: str, failure: FleetRecoverError, run: str) -> str:
+    if isinstance(failure, Unreachable | OutcomeUnknown):
+        return _("{host} responds again: run the same command again to resume", host=host)
+    return _(
+        "look for the cause on {host}: `fleetrecover diagnose` checks the host, and `fleetrecover report {run} --html "
+        "report.html` lists the commands that ran there. Once the cause is removed, run the same command again",
+        host=host,
+        run=short_id(run),
+    )
+
+
+def advice_of(results: Iterable[object]) -> str:
+    """Return the advice for the failures among the hosts' results, for a command that changes files but not etcd."""
+    hints = dict.fromkeys(each.hint for each in results if isinstance(each, FleetRecoverError) and each.hint)
+    steps = joined("; ", hints) or _("see what `fleetrecover check` reports there and follow its advice")
+    return _("{steps}, then run the same command again", steps=steps)
+
+
+def reconnect_advice(survey: Survey, nodes: Sequence[NodeFacts]) -> str:
+    """Return the advice for hosts that a run needs, and that are not accessible."""
+    ways = []
+    for node in nodes:
+        if node.reachable:
+            ways.append(engine_advice(survey, node))
+        elif node.problem is not None and node.problem.hint:
+            ways.append(node.problem.hint)
+    how = formatted(" ({})", joined("; ", dict.fromkeys(ways))) if ways else ""
+    hosts = ", ".join(node.name for node in nodes)
+    return _("make {hosts} reachable{how}, then run the same command again", hosts=hosts, how=how)
+
+
+def offer_dead(survey: Survey, members: Sequence[ClusterMember], dead: frozenset[str]) -> str:
+    """Return the clause that offers `--dead` for the silent hosts that are not in `dead` yet, or "".
+
+    If no member is healthy it suggests `diagnose`, since the remaining hosts may have no usable data.
+    """
+    if not any(map(ssh_responds, survey.nodes)):
+        return ""  # no host would remain if all were declared dead
+    # The leader is never offered for --dead: it can lead from another host, on a copy of its disk.
+    leaders = leading(survey)
+    not_offered = dead | {member.host for member in members if member.id in leaders}
+    silent = [node.name for node in survey.nodes if not ssh_responds(node) and node.name not in not_offered]
+    return Again("recover" if survey.healthy else "diagnose", dead).if_gone(silent)
+
+
+def describe_failed(checks: Sequence[CheckResult]) -> tuple[str, str]:
+    """Return what the failed ones of these checks found, and the advice for them."""
+    failed = [check for check in checks if not check.ok]
+    details = joined("; ", (formatted("{}: {}", term(check.name), check.detail) for check in failed))
+    return details, next((check.cure for check in failed if check.cure), _SEE_DIAGNOSIS)
+
+
+# --- a run that has finished without some hosts ---
+
+
+def remaining_work(
+    first: Survey, last: Survey, *, missing: Sequence[str], unable: Mapping[str, str], second_cluster: Sequence[str]
+) -> str:
+    """Return the state of a cluster that lacks some hosts, and the steps that bring them in, in a safe order.
+
+    `missing` are the hosts, and the former members without a host, that are not members. `unable` has the obstacle of each
+    host that has one. It is read from the `first` survey, since the `last` may have read only etcd's state.
+    """
+    hosts = [node.name for node in last.nodes]
+    absent = [name for name in missing if name in hosts and name not in unable]
+    steps = _remove_obstacles(first, last, unable, absent) + _bring_back(absent, one_by_one=bool(second_cluster))
+    lines = [_availability(last)]
+    if unable:
+        lines.append(_("Left out: {reasons}.", reasons=by_host(unable)))
+    if second_cluster:
+        lines.append(_("{sentence}.", sentence=second_cluster_warning(second_cluster)))
+    title = _("Left to do:")
+    if steps:
+        lines.append(numbered(title, steps))
+        title = _("Or, if RKE or Rancher has to set up {hosts} again:", hosts=", ".join(missing))
+    if missing and is_rke(last):
+        lines.append(numbered(title, _through_rke(missing)))
+    return paragraphs(lines)
+
+
+def _remove_obstacles(first: Survey, last: Survey, unable: Collection[str], absent: Sequence[str]) -> list[str]:
+    peer = first.node(last.healthy[0].name) if last.healthy else None
+    is_minority = len(last.healthy) < quorum(len(last.nodes))
+    hosts_by_advice: dict[str, list[str]] = {}
+    for node in map(first.node, unable):
+        if is_minority and is_rke(last) and files_missing(node) and not node.containers:
+            continue  # only RKE can issue its certificates
+        found = obstacle(last, node, peer)
+        if found is not None and found.advice:
+            advice = _with_recover(found.advice)
+        else:
+            advice = suggest("change the host until `fleetrecover plan` no longer leaves it out, then run `{recover}`")
+        hosts_by_advice.setdefault(with_dead(advice, tuple(absent)), []).append(node.name)
+    return [formatted("{}: {}", ", ".join(hosts), advice) for advice, hosts in hosts_by_advice.items()]
+
+
+def _with_recover(advice: str) -> str:
+    """Put `recover` in the field `{again}`. After a finished restore, the same command would discard all writes since."""
+    if not isinstance(advice, Message) or "again" not in advice.fields:
+        return advice
+    return Message(advice.template, **{**advice.fields, "again": formatted("`{}`", RECOVER)})
+
+
+def _bring_back(hosts: Sequence[str], *, one_by_one: bool) -> list[str]:
+    """Return the steps for absent hosts. One that returns alone is added before it can meet the others."""
+    steps, rest = [], list(hosts)
+    while one_by_one and len(rest) > 1:
+        host = rest.pop(0)
+        recover = Rerun(RECOVER.arguments, tuple(rest))
+        steps.append(
+            _("bring back only {host} (an empty disk is fine), then run `{recover}`", host=host, recover=recover)
+        )
+    if rest:
+        steps.append(suggest("bring back {hosts} (an empty disk is fine), then run `{recover}`", hosts=", ".join(rest)))
+    return steps
+
+
+def _through_rke(names: Sequence[str]) -> list[str]:
+    """Return RKE's way. It never adds a member for a host that it already lists, but starts etcd there."""
+    hosts, up = ", ".join(names), manual.rke_up()
+    return [
+        _("first remove {hosts} from cluster.yml and run `{up}` (Rancher: delete each node)", hosts=hosts, up=up),
+        _("only then add {hosts} and run `{up}` again (Rancher: clean and register each node)", hosts=hosts, up=up),
+    ]
