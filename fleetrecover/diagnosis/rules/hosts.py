@@ -81,7 +81,7 @@ DISK_FULL = FindingType(
     "space",
     Severity.ERROR,
     N_("{node}: {left} on the filesystem of {path}: etcd cannot write there"),
-    N_("free {missing:,.0f} MB on it, then run the same command again"),
+    N_("free {missing:,.0f} MB on it, then run {again}"),
     check="space",
     degrades=False,
     headline=True,
