@@ -704,7 +704,8 @@ class NodeFacts:
     api_server: bool = False  # a kube-apiserver runs on the host, or has a manifest there
     etcd_user: str = ""  # whom etcd takes this node's etcdctl for; read only if authentication needs it
     missing_paths: tuple[str, ...] = field(default=(), kw_only=True)  # named by its etcd, or by the one it would get
-    supplied_files: tuple[str, ...] = field(default=(), kw_only=True)  # missing, but judged as `--like` has them
+    supplied_files: tuple[str, ...] = field(default=(), kw_only=True)  # missing, but judged as if they were installed
+    donor: str = field(default="", kw_only=True)  # the host that has the `supplied_files`; empty if `--like` has them
     lacks_image: bool = field(default=False, kw_only=True)  # read only for a static pod, and for a future service
     other_etcd: str = field(default="", kw_only=True)  # the path at which a future service finds another etcd version
     check: DataCheck | None = None
