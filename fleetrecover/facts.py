@@ -444,6 +444,8 @@ class AbsentDisk:
     path: str
     source: str
     is_link: bool = False
+    at_boot: bool = field(default=True, kw_only=True)  # False for `noauto`, and for a mount unit that is not enabled
+    written: int | None = field(default=None, kw_only=True)  # Unix time of the last write to etcd's files below it
 
 
 @dataclass(frozen=True)
@@ -482,6 +484,7 @@ class DataDir:
     foreign: str = ""  # `keep_root` if it is a link or another user's; it is then not read
     no_engine: str = ""  # why a non-root login cannot act as root through the container runtime
     absent: AbsentDisk | None = field(default=None, kw_only=True)  # the other fields then describe what lies below it
+    unused_mount: AbsentDisk | None = field(default=None, kw_only=True)  # absent too, but the member runs without it
 
     @property
     def can_reflink(self) -> bool:
