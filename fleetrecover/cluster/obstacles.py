@@ -8,14 +8,17 @@ from collections.abc import Sequence
 from fleetrecover.cluster.certificates import files_missing
 from fleetrecover.cluster.distributions import lacks_binaries, server_of
 from fleetrecover.commands import node_programs
-from fleetrecover.facts import Certificate, NodeFacts, Survey
+from fleetrecover.commands.paths import spare_root
+from fleetrecover.facts import Certificate, Container, NodeFacts, Survey
 from fleetrecover.runtime import named_by_unit
+from fleetrecover.util.timestamps import seconds
 
 ROOT = "(uid 0)"
 """How the name of a login with root's rights ends."""
 SPACE_MARGIN = 64 * 1024 * 1024
 """The bytes that etcd preallocates for a WAL segment."""
 _RECORD_SPACE = 1 << 20
+_EMPTY_REVISION = 1
 
 
 def is_read_only(node: NodeFacts) -> bool:
@@ -34,6 +37,28 @@ def _lacks_space(node: NodeFacts) -> bool:
     if data is None or not data.exists:
         return False
     return min(data.free, data.wal_free if data.wal else data.free) < SPACE_MARGIN
+
+
+def runs_without_mount(node: NodeFacts, instance: Container | None) -> bool:
+    """Return whether the files below an absent mount are the member's own, so that the mount is only a setting.
+
+    They may also be a copy from before the data moved to that disk, or what etcd has bootstrapped for lack of it.
+    """
+    data = node.data
+    if data is None or data.absent is None:
+        return False
+    if not data.wal and any(not keep.path.startswith(spare_root(data.path)) for keep in node.open_keeps()):
+        return True  # a run has judged so, and may have moved the files since
+    if data.absent.written is None:
+        return False
+    if node.serves is not None:
+        return node.serves.revision > _EMPTY_REVISION
+    if node.log is None or (node.db is not None and node.db.revision == _EMPTY_REVISION):
+        return False
+    started = seconds(instance.started_at) if instance is not None else None
+    if started is None:
+        return not data.absent.at_boot
+    return data.absent.written >= started  # etcd writes at each start, so it has not run on older files
 
 
 def cannot_run(node: NodeFacts) -> bool:

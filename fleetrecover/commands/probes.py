@@ -111,6 +111,7 @@ class DataListing:
     keeps: tuple[RunDir, ...]
     kept_files: Mapping[str, tuple[WalFile, ...]]  # by run: the files of original/
     hold: Lease | None
+    without_mount: DataDir | None = field(default=None, kw_only=True)  # `data`, if etcd does not use its absent mount
 
 
 def data_listing(path: str, wal: str = "") -> Probe[DataListing]:
@@ -165,11 +166,15 @@ def parse_listing(path: str, text: str) -> DataListing:
         )
     files, apart, astray = (tuple(map(_wal_file, several[key])) for key in ("file", "walfile", "astray"))
     data = _data_dir(path, real, single, several)
+    without_mount = None
+    if data.absent is not None and not data.absent.is_link:
+        without_mount = replace(data, absent=None, unused_mount=data.absent)
     # Nothing may be written where the disk belongs: the next mount would hide it.
     if data.absent is not None and all(posixpath.dirname(keep["path"]) == spare_root(path) for keep in keeps):
         data = replace(data, keep_root=spare_root(path), unwritable="")
     return DataListing(
         data=data,
+        without_mount=without_mount,
         files=_with_wal(files, apart or astray) if "wal" in single else files,
         keeps=tuple(_keep(keep) for keep in keeps if _RUN.fullmatch(posixpath.basename(keep["path"]))),
         kept_files={posixpath.basename(keep["path"]): _kept_files(keep) for keep in keeps},
@@ -254,7 +259,9 @@ def _data_dir(path: str, real: str, single: Mapping[str, str], several: Mapping[
 def _absent_disk(single: Mapping[str, str]) -> AbsentDisk | None:
     """Return the first mount that is absent. A link may dangle only because of that, so it comes second."""
     if "unmounted" in single:
-        return AbsentDisk(single["unmounted"], single.get("unmounted-by", ""))
+        written = int(_number(single["written"])) if single.get("written") else None
+        at_boot = single.get("at-boot") != "0"
+        return AbsentDisk(single["unmounted"], single.get("unmounted-by", ""), at_boot=at_boot, written=written)
     if "dangling" in single:
         return AbsentDisk(single.get("dangling-to", ""), single["dangling"], is_link=True)
     return None

@@ -1,18 +1,24 @@
 """A read that failed is unknown: it never becomes empty, missing or damaged."""
 
+import os
 import struct
 import subprocess
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
 from fleetrecover.checks.base import Observed
 from fleetrecover.checks.table import check_all
+from fleetrecover.cluster.obstacles import runs_without_mount
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.commands import containers, probes
 from fleetrecover.commands.base import NO_PROGRAM, TIMED_OUT
+from fleetrecover.commands.distributions import readiness
+from fleetrecover.commands.node_programs import Need
 from fleetrecover.commands.paths import spare_root
 from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.rules.unknown import program_findings
 from fleetrecover.errors import FormatError
 from fleetrecover.facts import UNMOUNTED, UNREAD, AbsentDisk, Problem
 from fleetrecover.model import Fleet, Host, Result
@@ -146,7 +152,78 @@ def test_a_mount_unit_and_a_dangling_link_count_too_but_not_what_is_mounted(shel
         "/gone/disk", f"{etc.parent}/dangling", True
     )
     (unit := etc / "systemd/system/gone.mount").write_text("[Mount]\nWhat=/dev/b\nWhere=/gone\n")
+    assert absent_disk(shell, etc.parent / "dangling/etcd", etc) == AbsentDisk("/gone", str(unit), at_boot=False)
+    (wants := etc / "systemd/system/local-fs.target.wants").mkdir()
+    (wants / unit.name).symlink_to(unit)
     assert absent_disk(shell, etc.parent / "dangling/etcd", etc) == AbsentDisk("/gone", str(unit))
+
+
+@pytest.mark.parametrize("shell", EACH_SHELL)
+@pytest.mark.parametrize(
+    ("options", "at_boot"), [("loop,noauto", False), ("noauto_da_alloc", True), ("noauto,x-systemd.automount", True)]
+)
+def test_an_absent_mount_says_whether_a_boot_mounts_it_and_when_the_files_below_were_written(
+    shell, options, at_boot, etc
+):
+    data = etc.parent / "data"
+    (data / "member/snap").mkdir(parents=True)
+    (data / "member/snap/db").touch()
+    os.utime(data / "member/snap/db", (7, 7))
+    (etc / "fstab").write_text(f"/dev/b {data} ext4 {options} 0 0\n")
+    assert absent_disk(shell, data, etc) == AbsentDisk(str(data), f"{etc}/fstab", at_boot=at_boot, written=7)
+
+
+@pytest.mark.parametrize(
+    ("written", "revision", "started", "at_boot", "is_own"),
+    [
+        pytest.param(60, 9, "1970-01-01T00:01:00Z", True, True, id="written-since-the-last-start"),
+        pytest.param(59, 9, "1970-01-01T00:01:00Z", False, False, id="an-old-copy"),
+        pytest.param(60, 1, "1970-01-01T00:01:00Z", False, False, id="bootstrapped-without-the-disk"),
+        pytest.param(None, 9, "", False, False, id="no-files"),
+        pytest.param(60, 9, "", True, False, id="start-unknown"),
+        pytest.param(60, 9, "", False, True, id="start-unknown-and-noauto"),
+    ],
+)
+def test_files_below_an_absent_mount_are_the_members_if_it_last_ran_on_them(
+    written, revision, started, at_boot, is_own
+):
+    node = FakeFleet.broken(3).survey().node("n1")
+    disk = AbsentDisk("/var/lib/etcd", "/etc/fstab", at_boot=at_boot, written=written)
+    node = replace(node, data=replace(node.data, absent=disk), db=SimpleNamespace(revision=revision))
+    assert runs_without_mount(node, replace(node.containers[0], started_at=started)) is is_own
+
+
+@pytest.mark.parametrize(("at_boot", "remedy"), [(True, Remedy.BLOCKED), (False, Remedy.RESET)])
+def test_a_disk_that_the_survivor_runs_without_blocks_a_reset_if_a_boot_should_have_mounted_it(at_boot, remedy):
+    survey = FakeFleet.broken(3).survey()
+    first, *others = survey.nodes
+    disk = AbsentDisk("/var/lib/etcd", "/etc/fstab", at_boot=at_boot, written=60)
+    survey = replace(survey, nodes=(replace(first, data=replace(first.data, unused_mount=disk)), *others))
+    assert diagnose(survey, RecoverOptions()).remedy is remedy
+    assert diagnose(survey, RecoverOptions(survivor="n1")).remedy is Remedy.RESET
+
+
+@pytest.mark.parametrize(
+    ("missing", "label", "noted"),
+    [
+        (("nc", "ip", "restorecon", "journalctl"), "", []),
+        (("bash", "nc", "restorecon"), "system_u:object_r:var_lib_t:s0", ["`bash`", "`nc`", "`restorecon`"]),
+    ],
+)
+def test_a_missing_optional_program_is_noted_only_where_it_would_be_used(missing, label, noted):
+    survey = surveyed()
+    [node] = survey.nodes
+    node = replace(node, missing_programs=missing, data=replace(node.data, label=label))
+    notes = program_findings(replace(survey, nodes=(node,)), Need.OPTIONAL)
+    assert [note.message.split()[0] for note in notes] == noted
+
+
+@pytest.mark.parametrize(
+    ("answer", "ready"), [("200 0", True), ("503 0", False), ("000 7", False), ("000 58", None), (" 2", None)]
+)
+def test_a_failure_of_curl_itself_leaves_the_api_server_of_k3s_unknown(answer, ready):
+    probe = readiness("k3s", "/server", 6443)
+    assert probe.parse(Result(probe.command, 0, f"active\n{answer}\n".encode(), b"")).ready is ready
 
 
 def test_runs_are_recorded_away_from_an_absent_disk():

@@ -87,6 +87,12 @@ if [ -n "$w" ]; then
     echo walmount=1
   fi
 fi
+is_enabled() {
+  for wanted in /etc/systemd/system/*/"$1" /etc/systemd/system/*/"${1%.mount}.automount"; do
+    [ ! -L "$wanted" ] || return 0
+  done
+  return 1
+}
 # What is on a disk that is not there is unknown. Only a mount point that shares a name with the path is resolved, because
 # another may be a network share that hangs. An automount that has not mounted shows only as autofs.
 absent_disk() {
@@ -99,13 +105,17 @@ absent_disk() {
     [ -f "$source" ] && [ -r "$source" ] || continue
     PATHS="$1/$2/$target/" awk '
       FILENAME !~ /mount$/ { point = $1 ~ /^#/ ? "" : $2; gsub(/\\040/, " ", point) }
+      { boot = ("," $4 ",") !~ /,noauto,/ || $4 ~ /x-systemd\.(automount|wanted-by|required-by)/ }
       FILENAME ~ /mount$/ { point = $0; if (!sub(/^Where *= */, "", point)) next }
       { sub(/\/+$/, "", point); name = point; sub(/.*\//, "", name) }
-      point ~ /^\// && index(ENVIRON["PATHS"], "/" name "/") { print point }' "$source" | while read -r point; do
+      point ~ /^\// && index(ENVIRON["PATHS"], "/" name "/") { print boot, point }' "$source" | while read -r boot point; do
       resolved=$(readlink -f "$point") || resolved=$point
       case "//$1/ //$2/ //$target/" in *"//$point/"* | *"//$resolved/"*) ;; *) continue ;; esac
-      M=$(octal "$resolved") awk '$5 == ENVIRON["M"] && !/ - autofs / { found = 1 } END { exit !found }' /proc/self/mountinfo ||
-        printf 'unmounted=%s\nunmounted-by=%s\n' "$point" "$source"
+      M=$(octal "$resolved") awk '$5 == ENVIRON["M"] && !/ - autofs / { found = 1 } END { exit !found }' /proc/self/mountinfo &&
+        continue
+      case $source in *.mount) is_enabled "${source##*/}" || boot=0 ;; esac
+      written=$(stat -c %Y "$2/member/snap/db" "$2/member/wal"/*.wal "$2"/*.wal 2>/dev/null | sort -n | tail -n 1)
+      printf 'unmounted=%s\nunmounted-by=%s\nat-boot=%s\nwritten=%s\n' "$point" "$source" "$boot" "$written"
     done
   done
   [ -z "$target" ] || printf 'dangling=%s\ndangling-to=%s\n' "$(line "$link")" "$(line "$target")"

@@ -31,7 +31,7 @@ from fleetrecover.diagnosis.data_advice import (
     save_and_restore_advice,
 )
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, type_of
-from fleetrecover.diagnosis.rules.unknown import absent_disk_findings
+from fleetrecover.diagnosis.rules.unknown import absent_disk_findings, newer_disk_finding
 from fleetrecover.diagnosis.suggestions import recover_from, suggest
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.facts import FORBIDDEN, IN_CONTAINER, RESEED, NodeFacts, Problem, Survey
@@ -284,9 +284,12 @@ def unread_finding(survey: Survey, wish: RecoverOptions, survivor: str | None) -
     `survivor` is the best of the others, if there is one. Naming it with `--survivor` gives up the unread data.
     """
     found = [node for node in survey.nodes if node.name not in wish.dead and _unread(node)]
-    if not found or (wish.survivor is not None and survivor is not None):
+    if wish.survivor is not None and survivor is not None:
         return None
-    absent = next(absent_disk_findings(survey), None)
+    newer = newer_disk_finding(survey, survey.node(survivor)) if survivor is not None else None
+    if not found and newer is None:
+        return None
+    absent = next(absent_disk_findings(survey), newer)
     if absent is not None and survivor is not None:
         without = N_("{advice}. To recover without that data: `{recover}`")
         return replace(absent, advice=suggest(without, advice=absent.advice, recover=recover_from(survivor)))

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
 
 from fleetrecover.commands.node_programs import PROGRAMS, Need
 from fleetrecover.diagnosis.advice import on_hosts, to_stop
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.errors import MissingProgram
-from fleetrecover.facts import UNMOUNTED, UNREAD, AbsentDisk, NodeFacts, Survey
+from fleetrecover.facts import UNMOUNTED, UNREAD, AbsentDisk, DataDir, NodeFacts, Survey
 from fleetrecover.language import N_, _, formatted, joined
-from fleetrecover.runtime import manual
+from fleetrecover.runtime import kind_of, manual
+from fleetrecover.util.timestamps import iso
 
 HOST_LACKS_PROGRAM = FindingType(MissingProgram.kind, Severity.ERROR, "{problem}", check="programs", degrades=False)
 """The survey itself needs the program, so nothing is known of the host. The text comes from the error."""
@@ -32,10 +34,24 @@ def program_findings(survey: Survey, need: Need = Need.REQUIRED) -> Iterator[Fin
     """Yield one finding for each program of this need that some hosts lack, unless it has a substitute."""
     declared = _PROGRAM_REQUIRED if need is Need.REQUIRED else _PROGRAM_OPTIONAL
     for program in PROGRAMS:
-        hosts = [node.name for node in survey.nodes if program.name in node.missing_programs]
+        lacking = [node for node in survey.nodes if program.name in node.missing_programs]
+        hosts = [node.name for node in lacking if _would_use(survey, node, program.name)]
         if hosts and program.need is need and not program.substitute:
             node = hosts[0] if len(hosts) == 1 else None
             yield declared.on(node, program=program.name, hosts=", ".join(hosts), purpose=program.purpose)
+
+
+def _would_use(survey: Survey, node: NodeFacts, program: str) -> bool:
+    """Return whether this host has a use for the program."""
+    if program == "nc":
+        return "bash" in node.missing_programs
+    if program in ("chcon", "restorecon"):
+        return node.data is not None and bool(node.data.label)
+    if program == "ip":
+        return any(container.server for container in node.containers)
+    if program == "journalctl":
+        return kind_of(survey.fleet, node.host) in ("systemd", "static-pod")
+    return True
 
 
 def blind_host_finding(survey: Survey) -> Finding | None:
@@ -60,15 +76,71 @@ _DANGLING_LINK = NOT_MOUNTED.variant(
     N_("bring back the disk that has {path}, then run `{recover}`. If it is gone for good, run {commands}"),
 )
 
+_OTHER_FILES_BELOW = NOT_MOUNTED.variant(
+    N_(
+        "{path} is not mounted on {hosts}, although {source} lists it. The data on that disk is unknown. The "
+        "directory holds etcd files last written at {written}, which a mount would hide"
+    ),
+    N_(
+        "if those files are the cluster's data, remove the mount from {source}. Otherwise run {commands}. Then run "
+        "`{recover}`"
+    ),
+)
+
+_UNUSED_MOUNT = FindingType(
+    "unused-mount",
+    Severity.WARNING,
+    N_(
+        "{source} on {hosts} lists a disk for {path} that is not mounted. etcd uses the data in the directory itself "
+        "(last written at {written}), which a mount would hide"
+    ),
+    N_("if that disk holds no newer etcd data, remove it from {source}"),
+    degrades=False,
+)
+
+_MAY_HOLD_NEWER_DATA = NOT_MOUNTED.variant(_UNUSED_MOUNT.message, _UNUSED_MOUNT.advice)
+
 
 def absent_disk_findings(survey: Survey) -> Iterator[Finding]:
     """Yield one finding for all hosts that lack the same disk."""
-    hosts: dict[AbsentDisk, list[NodeFacts]] = {}
-    for node in survey.nodes:
-        if node.data is not None and node.data.absent is not None:
-            hosts.setdefault(node.data.absent, []).append(node)
-    for disk, nodes in hosts.items():
+    for disk, nodes in _by_disk(survey.nodes, lambda data: data.absent):
         yield _absent_disk_finding(survey, disk, nodes)
+
+
+def _unused_mount_findings(survey: Survey) -> Iterator[Finding]:
+    for disk, nodes in _by_disk(survey.nodes, lambda data: data.unused_mount):
+        yield _disk_finding(_UNUSED_MOUNT, disk, nodes)
+
+
+def newer_disk_finding(survey: Survey, survivor: NodeFacts) -> Finding | None:
+    """Return a finding if a disk that its member runs without may hold writes that the survivor lacks."""
+    if any(survivor.open_keeps()):
+        return None  # this was decided when the run began
+    committed = survivor.log.commit if survivor.log is not None else 0
+    for disk, nodes in _by_disk(survey.nodes, lambda data: data.unused_mount):
+        # A disk that is mounted by hand is missing after each reboot, and etcd then starts on whatever is below it.
+        is_behind = any(node.log is None or node.log.last.index < committed for node in nodes)
+        if disk.at_boot or is_behind:
+            return _disk_finding(_MAY_HOLD_NEWER_DATA, disk, nodes)
+    return None
+
+
+def _by_disk(
+    nodes: Sequence[NodeFacts], disk_of: Callable[[DataDir], AbsentDisk | None]
+) -> Iterator[tuple[AbsentDisk, list[NodeFacts]]]:
+    """Group the hosts that have the same setting for a disk. Each group's disk has the latest write of the group."""
+    hosts: dict[AbsentDisk, list[NodeFacts]] = {}
+    writes: dict[AbsentDisk, int] = {}
+    for node in nodes:
+        disk = disk_of(node.data) if node.data is not None else None
+        if disk is None:
+            continue
+        setting = replace(disk, written=None)
+        hosts.setdefault(setting, []).append(node)
+        if disk.written is not None:
+            writes[setting] = max(disk.written, writes.get(setting, 0))
+    for setting, group in hosts.items():
+        yield replace(setting, written=writes.get(setting)), group
 
 
 def absent_disk_finding(survey: Survey, node: NodeFacts) -> Finding | None:
@@ -83,16 +155,22 @@ def _absent_disk_finding(survey: Survey, disk: AbsentDisk, nodes: Sequence[NodeF
     else:
         # A running etcd would go on writing below the mount point, where nobody sees its files.
         stops = [to_stop(survey, node) for node in nodes if node.up]
-        declared, command = NOT_MOUNTED, manual.mount(disk.path)
+        declared = NOT_MOUNTED if disk.written is None else _OTHER_FILES_BELOW
+        command = manual.mount(disk.path)
         if disk.source.endswith(".mount"):
             command = manual.start_unit(posixpath.basename(disk.source))
     lines = [*stops, *on_hosts(survey.fleet, [(node.host, command) for node in nodes])]
+    return _disk_finding(declared, disk, nodes, joined(_(" and "), (formatted("`{}`", line) for line in lines)))
+
+
+def _disk_finding(declared: FindingType, disk: AbsentDisk, nodes: Sequence[NodeFacts], commands: str = "") -> Finding:
     return declared.on(
         nodes[0].name if len(nodes) == 1 else None,
         path=disk.path,
         source=disk.source,
         hosts=", ".join(node.name for node in nodes),
-        commands=joined(_(" and "), (formatted("`{}`", line) for line in lines)),
+        written=iso(disk.written) if disk.written is not None else "",
+        commands=commands,
     )
 
 
@@ -115,4 +193,4 @@ def failed_probe_findings(survey: Survey) -> Iterator[Finding]:
             yield PROBE_FAILED.on(node.name, problem=problem.message)
 
 
-RULES: tuple[Rule, ...] = (absent_disk_findings, program_findings, failed_probe_findings)
+RULES: tuple[Rule, ...] = (absent_disk_findings, _unused_mount_findings, program_findings, failed_probe_findings)
