@@ -6,23 +6,22 @@ from collections.abc import Iterator
 
 from fleetrecover.checks.base import Check, Observed, told
 from fleetrecover.cluster.instances import own_container
+from fleetrecover.diagnosis.advice import to_get_image
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, codes_of
 from fleetrecover.diagnosis.rules.distributions import NO_BINARIES
-from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.language import N_, _, joined
-from fleetrecover.runtime import hand_of, manual
 
 IMAGE_MISSING = FindingType(
     "image-missing",
     Severity.ERROR,
     N_("{node} does not have the image {image}, which is needed to recreate its etcd"),
-    "`{pull}`",
+    "{pull}",
     check="image",
 )
 
 IMAGE_ON_OTHER_HOST = IMAGE_MISSING.variant(
     IMAGE_MISSING.message,
-    N_("`{pull}`; otherwise a recovery has to copy it from {donor}, which takes time"),
+    N_("{pull}; otherwise a recovery has to copy it from {donor}, which takes time"),
     severity=Severity.WARNING,
 )
 
@@ -52,8 +51,7 @@ def find(observed: Observed) -> Iterator[Finding]:
         if own is None or has is None or own.image not in has or has[own.image]:
             continue
         donors = [name for name, images in observed.images.items() if images.get(own.image)]
-        fleet = observed.survey.fleet
-        pull = OnHost(fleet, node.host, manual.pull_image(hand_of(fleet, node), own.image))
+        pull = to_get_image(observed.survey, node, own.image)
         if donors:
             yield IMAGE_ON_OTHER_HOST.on(node.name, image=own.image, pull=pull, donor=donors[0])
         else:

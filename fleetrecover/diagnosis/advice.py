@@ -18,7 +18,7 @@ from fleetrecover.errors import Refused
 from fleetrecover.facts import Container, DataDir, NodeFacts, Supervisor, Survey
 from fleetrecover.language import _, formatted, joined, ngettext
 from fleetrecover.model import Fleet, Host
-from fleetrecover.runtime import kind_of, manual, named_by_unit, runtime_of
+from fleetrecover.runtime import hand_of, kind_of, manual, named_by_unit, runtime_of
 
 
 def no_container(survey: Survey, node: NodeFacts, *, needed: bool = True) -> str:
@@ -166,6 +166,14 @@ def to_stop(survey: Survey, node: NodeFacts, *, for_good: bool = False) -> str:
     return on_host(survey.fleet, node.host, manual.stop(hand, name, for_good=for_good))
 
 
+def to_get_image(survey: Survey, node: NodeFacts, image: str) -> str:
+    """Return the advice that gives a host its image. A service has binaries instead, which no one command installs."""
+    step = manual.pull_image(hand_of(survey.fleet, node), image)
+    if kind_of(survey.fleet, node.host) == "systemd":
+        return step + _(" on {host}", host=node.name)
+    return _("run `{command}`", command=OnHost(survey.fleet, node.host, step))
+
+
 def to_copy_out(survey: Survey, node: NodeFacts, container: Container) -> str:
     """Return the line that copies the data inside an instance to DIR. No stop comes first: it would delete a pod's files."""
     hand = runtime_of(survey.fleet, node.host).hand
@@ -207,8 +215,9 @@ def permission_advice(who: str, name: str = "", engine: str = "") -> str:
     user = who.partition(" ")[0] or "USER"
     there = _(" on {host}", host=name) if name else _(" on the node")
     add = _(
-        'log in as root (`user = "root"` under [ssh] in hosts.toml), or set `sudo = true` there and allow '
-        "passwordless sudo with the line `{user} ALL=(root) NOPASSWD: ALL` in /etc/sudoers.d/fleetrecover{existing}",
+        'log in as root (`user = "root"` under [ssh] in hosts.toml), or set `sudo = true` there to be asked for '
+        "sudo's password. An account without sudo needs the line `{user} ALL=(root) ALL` in "
+        "/etc/sudoers.d/fleetrecover{existing}",
         user=user,
         existing=there,
     )

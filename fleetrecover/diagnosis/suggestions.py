@@ -12,6 +12,25 @@ from fleetrecover.model import Fleet, Host
 
 _SSH_DEFAULT_FILES = re.compile(r"/\.ssh/(?:id_(?:rsa|ecdsa|ed25519)|known_hosts)$")
 """Files that ssh reads without an option."""
+_QUOTED = r"""(?:'[^']*'|"[^"]*")"""
+_PART = re.compile(rf"((?:{_QUOTED}|.)+?)(?: && |$)")
+"""One of the commands that `&&` joins."""
+
+
+def _with_sudo(command: str) -> str:
+    """Return a command that runs as root in all its parts.
+
+    >>> print(_with_sudo("tail /var/log/pods/*.log"))
+    sudo sh -c 'tail /var/log/pods/*.log'
+    >>> print(_with_sudo("(pkill 'a.*' || true)"))
+    (sudo pkill 'a.*' || true)
+    """
+    if command.startswith("(") and command.endswith(" || true)"):
+        return f"({_with_sudo(command[1:].removesuffix(' || true)'))} || true)"
+    # The login's own shell would expand a pattern, open a redirection and run a second command without root's rights.
+    if set(re.sub(_QUOTED, "", command)) & set("*?;|<>"):
+        return f"sudo sh -c {quote(command)}"
+    return "sudo " + command.replace("$(", "$(sudo ")
 
 
 @dataclass(frozen=True)
@@ -46,7 +65,7 @@ class OnHost:
         words += ["-J", gateway] if gateway not in (None, "none") else []
         words.append(f"{user}@{host.address}" if user else host.address)
         if sudo:
-            command = " && ".join(f"sudo {part}" for part in command.replace("$(", "$(sudo ").split(" && "))
+            command = " && ".join(_with_sudo(part) for part in _PART.findall(command))
         # Double quotes are easier to read, but the workstation's shell would expand these characters inside them.
         return f"{join(words)} " + (quote(command) if set(command) & set('"$`\\!') else f'"{command}"')
 

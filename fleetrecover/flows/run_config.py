@@ -10,12 +10,13 @@ from dataclasses import dataclass
 from typing import Any
 
 from fleetrecover.cluster.instances import ambiguous_instances, model_for, own_of
+from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.errors import InputError, RemoteError
 from fleetrecover.facts import KEPT_INFIX, NodeFacts
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning.planner import definition_like
-from fleetrecover.runtime import Defined, runtime_of, wanted_name
+from fleetrecover.runtime import Defined, hand_of, runtime_of, wanted_name
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import NodeReader
 
@@ -93,17 +94,21 @@ def _defined(fleet: Fleet, reader: NodeReader, container: str | None) -> Defined
         found = rt.defined(name, reader.read) if name is not None else None
     if found is None:
         names = _others(fleet, reader)
-        hint = (
-            _("candidates: {names}", names=", ".join(sorted(names)))
-            if names
-            else _("see `{list}` there", list=rt.hand.list())
-        )
+        hint = _("candidates: {names}", names=", ".join(sorted(names))) if names else _listing_advice(fleet, reader)
         kind = _Bare if container is None and names == () else InputError
         raise kind(
             _("there is no container {container} on {host}", container=container or wanted, host=reader.host.name),
             hint=hint,
         )
     return found
+
+
+def _listing_advice(fleet: Fleet, reader: NodeReader) -> str:
+    """Return the advice that lists the host's instances. A static pod's command depends on its container engine."""
+    probe = runtime_of(fleet, reader.host).version()
+    version, __ = reader.attempt(probe, reader.batch([probe])[0])
+    hand = hand_of(fleet, NodeFacts(reader.host, reachable=True, cli_version=version))
+    return _("see `{command}`", command=OnHost(fleet, reader.host, hand.list()))
 
 
 def _others(fleet: Fleet, reader: NodeReader) -> tuple[str, ...] | None:

@@ -1,6 +1,6 @@
 """Every command that advice prints for another program, and that changes something.
 
-Each public function is one kind of command. A lab test types each kind in a state that prints it, and
+Each public function is one kind of command. A lab test types each kind in a state that prints it, with a sudo password.
 `tests/runtime/test_manual.py` fails for a kind without such a test, or for a command that is spelled in a message.
 Before adding a kind, consider letting `recover` do the work.
 

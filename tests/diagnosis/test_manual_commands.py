@@ -79,3 +79,16 @@ def test_paths_with_a_space_stay_one_word() -> None:
 def test_a_directory_with_a_space_is_copied_as_one_word(hand) -> None:
     *_, source, target = shlex.split(hand.copy_out("etcd", "/my etcd", "/my copy"))
     assert (source.endswith("/my etcd"), target) == (True, "/my copy")
+
+
+@pytest.mark.parametrize(
+    ("command", "remote"),
+    [
+        ("ls /a; docker ps", "sudo sh -c 'ls /a; docker ps'"),
+        ("a && b >/etc/c", "sudo a && sudo sh -c 'b >/etc/c'"),
+        ("mv '/a && b' '/c*' && d", "sudo mv '/a && b' '/c*' && sudo d"),
+        ("docker logs $(docker ps -q)", "sudo docker logs $(sudo docker ps -q)"),
+    ],
+)
+def test_with_sudo_every_part_of_a_command_runs_as_root(command: str, remote: str) -> None:
+    assert shlex.split(on_host(Fleet("prod", (), SshSettings(sudo=True)), HOST, command))[-1] == remote

@@ -66,7 +66,7 @@ def test_a_missing_permission_is_refused_with_the_user_the_path_and_the_fix(case
     )
     assert told.code == 20
     assert told.hint is not None
-    for part in ('user = "root"', "sudo = true", "op ALL=(root) NOPASSWD: ALL", "on etcd2, etcd3"):
+    for part in ('user = "root"', "sudo = true", "op ALL=(root) ALL", "on etcd2, etcd3"):
         assert part in told.hint
     assert permission_advice(OP, engine="the engine gives no root").endswith("; the engine gives no root")
 
@@ -129,7 +129,7 @@ def test_a_snapshot_directory_without_permission_is_refused(line: str, said: str
     fleet, transport = fleet_of(f"real=/opt/s\nfree=1\nwho={OP}\n{line}\n")
     with pytest.raises(Refused, match=f"etcd1: the login user .* {said}; nothing was changed") as caught:
         refuse_without_snapshots(fleet, transport)
-    assert "op ALL=(root) NOPASSWD: ALL" in (caught.value.hint or "")
+    assert "op ALL=(root) ALL" in (caught.value.hint or "")
     refuse_without_snapshots(*fleet_of(f"real=/opt/s\nfree=1\nwho=root (uid 0)\n{line}\n"))
     refuse_without_snapshots(*fleet_of(f"real=/opt/s\nfree=1\nwho={OP}\nexists=1\n"))
 
@@ -173,7 +173,7 @@ def test_a_certificate_that_may_not_be_read_is_not_a_bad_one() -> None:
     one = replace(row(1), certificates=(found,))
     [told] = [each for each in host_findings(survey(one)) if each.code.startswith("certificate")]
     assert (told.code, told.severity) == ("certificate-hidden", Severity.INFO)
-    assert "op ALL=(root) NOPASSWD: ALL" in told.advice
+    assert "op ALL=(root) ALL" in told.advice
     missing = read_certificate(CertificateBytes(files, b"", b"", None, ("missing", "there", "there")), NOW)
     assert not missing.hidden and missing.faults
 
@@ -184,11 +184,11 @@ def test_the_survey_shows_forbidden_data_as_no_permission_with_the_fix() -> None
     print_survey(out, survey(replace(row(1, forbidden="/var/lib/etcd", has_member=False), log_problem=problem)))
     said = out.export_text()
     assert "none" not in said
-    for part in ("no permission, ", OP, "op ALL=(root) NOPASSWD: ALL", "on etcd1"):
+    for part in ("no permission, ", OP, "op ALL=(root) ALL", "on etcd1"):
         assert part in said
     out = Console(record=True, width=200)
     print_survey(out, survey(node(1)))
-    assert "NOPASSWD" not in out.export_text()
+    assert "ALL=(root)" not in out.export_text()
 
 
 def test_no_permission_is_reported_missing_for_an_unknown_user() -> None:

@@ -52,7 +52,7 @@ def is_told(ran: Ran, code: int) -> None:
         "nosudo (uid 1901)",
         "may not",
         "sudo = true",
-        "nosudo ALL=(root) NOPASSWD: ALL",
+        "nosudo ALL=(root) ALL",
         "no nsenter",
     ):
         assert part in said.replace("\n", " "), f"{part!r} is not in:\n{said}"
