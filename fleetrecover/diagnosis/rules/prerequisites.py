@@ -14,12 +14,11 @@ from fleetrecover.cluster.obstacles import (
     programs_lacking,
     trusts_other_ca,
 )
+from fleetrecover.diagnosis.advice import to_get_image
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.rules.certificates import WRONG_CA, WRONG_NAMES, validity_findings
-from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import N_
-from fleetrecover.runtime import hand_of, manual
 
 PATHS_MISSING = FindingType(
     "path-missing",
@@ -99,7 +98,7 @@ _SURVIVOR_LACKS_IMAGE = FindingType(
     "survivor-image",
     Severity.ERROR,
     N_("{node} lacks the image {image}, in which its data has to be tested"),
-    N_("run `{pull}`, then `{recover}`"),
+    N_("{pull}, then run `{recover}`"),
     headline=True,
 )
 
@@ -110,5 +109,5 @@ def tool_findings(survey: Survey, node: NodeFacts, *, survivor: bool = False) ->
         yield PROGRAMS_NEEDED.on(node.name, programs=", ".join(f"`{name}`" for name in lacking))
     own = own_container(survey, node)
     if survivor and node.lacks_image and own is not None and own.id:
-        pull = OnHost(survey.fleet, node.host, manual.pull_image(hand_of(survey.fleet, node), own.image))
+        pull = to_get_image(survey, node, own.image)
         yield _SURVIVOR_LACKS_IMAGE.on(node.name, image=own.image, pull=pull)
