@@ -11,12 +11,11 @@ from typing import Any
 from fleetrecover import bounds
 from fleetrecover import steps as s
 from fleetrecover.apply.driver import Driver
-from fleetrecover.apply.instances import ssh_command
 from fleetrecover.commands import actions, probes
+from fleetrecover.diagnosis.advice import to_get_image
 from fleetrecover.errors import CommandFailed, InputError
 from fleetrecover.inventory.rke_state import etcd_certificates
 from fleetrecover.language import _, counted, formatted
-from fleetrecover.runtime import hand_of, manual
 from fleetrecover.util.files import read_bytes
 from fleetrecover.util.parsing import load_json
 
@@ -35,13 +34,12 @@ def ensure_image(driver: Driver, step: s.EnsureImage) -> str:
     there = driver.read(step.source, other.has_image(step.image))
     wanted = step.image if there and (not step.image_id or there == step.image_id) else step.image_id
     if not wanted or not driver.read(step.source, other.has_image(wanted)):
-        hand = hand_of(driver.survey.fleet, driver.survey.node(step.node))
-        fetch = ssh_command(driver, step.node, manual.pull_image(hand, step.image))
+        fetch = to_get_image(driver.survey, driver.survey.node(step.node), step.image)
         raise CommandFailed(
             step.node,
             _("the image {image} is missing here and on {source}", image=step.image, source=step.source),
             exit_code=1,
-            hint=_("fetch it with `{fetch}`, then run the same command again", fetch=fetch),
+            hint=_("{fetch}, then run the same command again", fetch=fetch),
         )
     driver.events.note(
         _("{node}: copying the image {image} from {source}", node=step.node, image=step.image, source=step.source)

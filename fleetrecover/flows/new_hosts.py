@@ -16,7 +16,7 @@ from fleetrecover.cluster.members import ClusterMember
 from fleetrecover.cluster.obstacles import not_supplied
 from fleetrecover.commands import probes
 from fleetrecover.commands.restore import operating_system
-from fleetrecover.diagnosis.advice import on_host
+from fleetrecover.diagnosis.advice import to_get_image
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import FormatError, InputError, Refused, RemoteError, Undetermined
 from fleetrecover.facts import Definition, NodeFacts, Survey
@@ -26,7 +26,7 @@ from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning.instances import survivor_without_instance, with_survivor_instance
 from fleetrecover.planning.new_hosts import Made, OldMember, data_places, from_rke_settings, from_templates
 from fleetrecover.remote import look_at
-from fleetrecover.runtime import RkeEtcd, hand_of, kind_of, manual, named_by_unit, runtime_of, with_flags, with_image
+from fleetrecover.runtime import RkeEtcd, kind_of, named_by_unit, runtime_of, with_flags, with_image
 from fleetrecover.snapshots import definitions
 from fleetrecover.snapshots.advice import reachable
 from fleetrecover.snapshots.archive import Attachments
@@ -276,10 +276,7 @@ def check_ready(
     if not any(missing.values()):
         return
     first = survey.node(next(iter(made)))
-    pulls = (
-        on_host(survey.fleet, first.host, manual.pull_image(hand_of(survey.fleet, first), each))
-        for each in sorted(lacking)
-    )
+    pulls = (to_get_image(survey, first, each) for each in sorted(lacking))
     steps = [
         *(
             [
@@ -290,7 +287,7 @@ def check_ready(
             if any(f for f, __ in found.values())
             else []
         ),
-        *(_("run `{pull}` (the image is copied to the other hosts)", pull=pull) for pull in pulls),
+        *(_("{pull} (the image is copied to the other hosts)", pull=pull) for pull in pulls),
     ]
     listed = joined(
         "; ",

@@ -25,7 +25,7 @@ from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.commands.kubernetes import EncryptionKeys, encryption_keys
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.restore import RestoreState, RestoreTool, restore_state
-from fleetrecover.diagnosis.advice import on_host, refuse_without_rights
+from fleetrecover.diagnosis.advice import refuse_without_rights, to_get_image
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
 from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
@@ -50,7 +50,7 @@ from fleetrecover.planning.restore_inputs import KIND, ChosenSnapshot, RestoreIn
 from fleetrecover.planning.restore_preflight import check_accounted
 from fleetrecover.records.journal import journaled_revision
 from fleetrecover.remote import look_at
-from fleetrecover.runtime import hand_of, manual, runtime_of
+from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.snapshots.catalogue import SnapshotState, named_time
 from fleetrecover.snapshots.finder import SnapshotFinder
@@ -321,17 +321,14 @@ class RestorePlanner:
                 continue
             giver = next((other for other, images in there.items() if image in images), None)
             if giver is None:
-                get = manual.pull_image(hand_of(survey.fleet, survey.node(name)), image)
+                fetch = to_get_image(survey, survey.node(name), image)
                 lacking[name] = Refused.unchanged(
                     _(
                         "the snapshot cannot be restored on {name}: no node has the image {image}",
                         name=name,
                         image=image,
                     ),
-                    hint=_(
-                        "`{on_host}`, then run the same command again",
-                        on_host=on_host(survey.fleet, survey.node(name).host, get),
-                    ),
+                    hint=_("{fetch}, then run the same command again", fetch=fetch),
                 )
             else:
                 givers[name] = (giver, there[giver][image])
