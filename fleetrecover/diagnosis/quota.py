@@ -7,8 +7,7 @@ from dataclasses import dataclass, field
 
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.losses import REGISTRY
-from fleetrecover.cluster.supervisors import recreating_units
-from fleetrecover.commands import pods
+from fleetrecover.cluster.supervisors import manager_of, recreating_units
 from fleetrecover.diagnosis.advice import is_rke
 from fleetrecover.diagnosis.suggestions import OnHost, Rerun
 from fleetrecover.facts import Container, NodeFacts, Survey
@@ -112,9 +111,12 @@ def _how_to_raise(survey: Survey, node: NodeFacts, own: Container, quota: int) -
             restart=OnHost(survey.fleet, node.host, manual.restart_unit(units[0])),
         )
     if kind == "static-pod":
-        file = f"{pods.MANIFESTS}/{pods.file_of(own.name)}"
-        return _("set {setting} in {file}. The kubelet then restarts etcd", setting=setting, file=file)
-    if "com.docker.compose.project" in own.labels:
+        return _(
+            "set {setting} in its manifest (kubeadm: /etc/kubernetes/manifests/etcd.yaml). The kubelet then restarts etcd",
+            setting=setting,
+        )
+    manager = manager_of(node, own)
+    if manager is not None and manager.kind == "compose":
         return _("set {setting} in its Compose file, and recreate the service", setting=setting)
     hand = runtime_of(survey.fleet, node.host).hand
     return _(
