@@ -116,7 +116,7 @@ def _how_to_raise(survey: Survey, node: NodeFacts, own: Container, quota: int) -
             setting=setting,
         )
     manager = manager_of(node, own)
-    if manager is not None and manager.kind == "compose":
+    if manager is not None and manager.code == "compose":
         return _("set {setting} in its Compose file, and recreate the service", setting=setting)
     hand = runtime_of(survey.fleet, node.host).hand
     return _(
