@@ -20,6 +20,7 @@ from fleetrecover.cluster.host_names import with_local_host_names
 from fleetrecover.cluster.instances import derived_instance, own_of
 from fleetrecover.cluster.leaders import followers
 from fleetrecover.cluster.members import peer_addresses
+from fleetrecover.cluster.obstacles import runs_without_mount
 from fleetrecover.cluster.run_data import adopted, evidence_backup
 from fleetrecover.commands import evidence, node_programs, probes
 from fleetrecover.commands.base import Probe
@@ -501,11 +502,14 @@ def _second_look(
         return replace(seen, log_problem=problem)
     if listing.data.forbidden:
         return _not_allowed(seen, listing.data)
-    # Files below an absent mount are not the member's, unless it serves from them or a run has put its data aside.
+    read = _third_look(reader, seen, listing, wanted) if wanted is not None else seen
+    if listing.without_mount is not None and runs_without_mount(read, own):
+        return replace(read, data=listing.without_mount)
+    # Other files below an absent mount are no evidence, unless it serves from them or a run has put its data aside.
     if listing.data.absent is not None and not seen.healthy and evidence_backup(seen) is None:
         absent = Problem(UNMOUNTED, _("the disk of {path} is not there", path=listing.data.absent.path))
         return replace(seen, log_problem=absent, db_problem=absent)
-    return _third_look(reader, seen, listing, wanted) if wanted is not None else seen
+    return read
 
 
 def _not_allowed(node: NodeFacts, data: DataDir) -> NodeFacts:
