@@ -523,6 +523,7 @@ class FileFault:
     path: str
     what: str
     donors: tuple[str, ...] = ()  # the other hosts that have a copy of it
+    absent: bool = field(default=False, kw_only=True)  # nothing is at the path, so a copy would overwrite nothing
 
 
 @dataclass(frozen=True)
