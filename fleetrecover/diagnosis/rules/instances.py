@@ -138,7 +138,7 @@ def _reachable_findings(survey: Survey, node: NodeFacts) -> list[Finding]:
     name = own_name(survey, node)
     if node.cli_version is None:
         found.append(runtime_finding(survey, node))
-    elif own_container(survey, node) is None:
+    elif own_container(survey, node) is None and not node.up:  # an open run's instance is not the host's own yet
         advice = no_container(survey, node, needed=node.log is not None)
         found.append(NO_INSTANCE.on(node.name, noun=noun_for(survey, node), advice=advice))
     if node.log_problem is not None and node.log_problem.kind == "corrupt" and not node.damage:
