@@ -69,7 +69,8 @@ class Units:
         touched = {step.node for part in planned for step in part.steps if isinstance(step, TOUCHING)}
         nodes = [node for node in self.survey.nodes if node.accessible and not is_bystander(node, self.run)]
         holding = [self.hold(n) for n in nodes if touched and (n.name in touched or n.name not in spared)]
-        stopping = [s.Stage(p.name, p.title, self._lanes(p), p.essential) for p in planned]
+        stopped: set[str] = set()
+        stopping = [s.Stage(p.name, p.title, self._lanes(p, stopped), p.essential) for p in planned]
         held = {step.node for lane in holding for step in lane}
         back = [node for node in nodes if node.name not in kept]
         given = [step for node in back for step in self.release(node, waits=node.name not in alone, held=held)]
@@ -111,14 +112,17 @@ class Units:
             if ends and (unit.held_by or not cannot_hold(node, unit)):
                 yield s.StopUnit(node.name, paths, data, name, about, own)
 
-    def _lanes(self, part: s.Stage) -> tuple[tuple[s.Step, ...], ...]:
-        return tuple(tuple(self._lane(lane)) for lane in part.lanes)
+    def _lanes(self, part: s.Stage, stopped: set[str]) -> tuple[tuple[s.Step, ...], ...]:
+        return tuple(tuple(self._lane(lane, stopped)) for lane in part.lanes)
 
-    def _lane(self, lane: Sequence[s.Step]) -> Iterator[s.Step]:
-        done: set[str] = set()
+    def _lane(self, lane: Sequence[s.Step], stopped: set[str]) -> Iterator[s.Step]:
+        """Stop a node's units before the plan first touches it, and add the node to `stopped`.
+
+        A held unit stays stopped. A second stop would take the container that the run has started for the unit's.
+        """
         for step in lane:
-            if isinstance(step, TOUCHING) and step.node not in done:
-                done.add(step.node)
+            if isinstance(step, TOUCHING) and step.node not in stopped:
+                stopped.add(step.node)
                 node = self.survey.node(step.node)
                 stopping = self.stop(node, step.targets if isinstance(step, s.Fence) else self.aside(node))
                 if isinstance(step, s.Preserve):  # it copies the container, which the stop destroys

@@ -28,7 +28,15 @@ from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet, Unit
 from tests.fakes.recovery import RUN, all_steps, assert_whole, finish, interrupted_everywhere, planned
 from tests.fakes.undo import UndoFleet, put_back
-from tests.planning.builders import ATTACHING_UNIT, RECREATING_UNIT, UNHOLDABLE, UNIT_KINDS, with_supervisor, with_units
+from tests.planning.builders import (
+    ATTACHING_UNIT,
+    RECREATING_UNIT,
+    UNHOLDABLE,
+    UNIT_KINDS,
+    degraded_fleet,
+    with_supervisor,
+    with_units,
+)
 
 QUADLET = Unit(vanishes=True)
 
@@ -461,3 +469,9 @@ def test_an_inactive_unit_is_not_released_if_its_etcd_is_held_back() -> None:
         node = replace(seen.nodes[0], keeps=(keep,))
         found = u._release(seen, RUN, [node], StartOrder(None, {node.name: "it is behind"}))
         assert bool(found) is released
+
+
+def test_a_repair_stops_a_unit_once() -> None:
+    """A later stop would find the run's own joiner under the name of the unit's container."""
+    plan = first_plan(with_units(degraded_fleet(3, 1), RECREATING_UNIT))
+    assert [step.node for step in plan.steps if isinstance(step, s.StopUnit)] == ["n3"]
