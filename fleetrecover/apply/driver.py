@@ -115,6 +115,11 @@ class Driver:
                 raise stopped(stage, error, undoable=self.undoable).after(failures, undoable=self.undoable)
         return failures
 
+    def close(self, closing: s.Stage) -> dict[str, FleetRecoverError]:
+        """Run the closing stage, and return its failures if they leave the run open. One node's mark closes it for all."""
+        failures = self.stage(closing)
+        return failures if len(failures) == len(closing.lanes) else {}
+
     def run_past_failures(self, stages: Sequence[s.Stage]) -> dict[str, FleetRecoverError]:
         """Run every stage, and return the failures by node. A node that failed is left out of the later stages."""
         failed: dict[str, FleetRecoverError] = {}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from fleetrecover import limits
 from fleetrecover import steps as s
@@ -22,7 +22,7 @@ from fleetrecover.commands import units
 from fleetrecover.commands.evidence import ports
 from fleetrecover.commands.kubernetes import ApiServer, api_server
 from fleetrecover.commands.restore import restore_state
-from fleetrecover.errors import CommandFailed
+from fleetrecover.errors import CommandFailed, FleetRecoverError
 from fleetrecover.language import _, formatted, joined
 from fleetrecover.remote import WaitTimeout, wait_until
 
@@ -196,6 +196,15 @@ def await_api_server(driver: Driver, step: s.AwaitApiServer) -> str:
         clock=driver.clock,
     )
     return server.reason or _("API server ready")
+
+
+def is_remade(failures: Mapping[str, FleetRecoverError]) -> bool:
+    """Return whether steps have failed, and only because units had made containers that the plan does not know.
+
+    A unit of Type=simple counts as started before its container exists. It is stopped by now, so a new plan will hold.
+    """
+    codes = {each.exit_code if isinstance(each, CommandFailed) else None for each in failures.values()}
+    return codes == {units.MADE_ANEW}
 
 
 def let_go(applier: Driver, held: s.Stage) -> None:

@@ -268,11 +268,13 @@ def judged(report: RecoveryReport) -> RecoveryReport:
     details, cure = describe_failed(report.judgement.checks if report.judgement is not None else ())
     error: FleetRecoverError
     if report.outcome == "partial":
+        rest = {name: why for name, why in report.left_out.items() if name not in report.dead}
+        rest |= {name: failure.message for name, failure in report.failures.items()}
         # The checks expect the hosts that remain to be absent, so what they found would only mislead.
         message = _(
             "the run has stopped, {data}; still to do: {rest}",
             data=_describe_data(report.survivor),
-            rest=by_host({name: why for name, why in report.left_out.items() if name not in report.dead}),
+            rest=by_host(rest),
         )
         error = StoppedPartWay(message, hint=report.next or report.again)
     elif details:

@@ -10,7 +10,7 @@ from fleetrecover.apply.distributions import provide_binaries
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.handlers import RECOVER
 from fleetrecover.apply.membership import remove_failed_learner
-from fleetrecover.apply.start import let_go
+from fleetrecover.apply.start import is_remade, let_go
 from fleetrecover.checks.kubernetes import with_kubernetes
 from fleetrecover.cluster.histories import SeenRevision
 from fleetrecover.cluster.interrupted import close_stale
@@ -44,6 +44,7 @@ from fleetrecover.planning.conclusion import (
 )
 from fleetrecover.planning.ending import remaining_work
 from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.repair import has_forgotten_entries
 from fleetrecover.planning.units import HOLD
 from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.steps import AssemblePair, DisarmAlarm, FinishRun, FreeSpace, Stage, Step
@@ -102,7 +103,7 @@ class RecoveryRun:
         fence = plan.stage("fence")
         if fence is not None:
             serving_survivor = next((node.name for node in survey.healthy if node.name == plan.survivor), None)
-            _apply_fence(self.driver_for(survey, plan), fence, plan.given_up, serving_survivor)
+            self.fence(survey, plan, fence, serving_survivor)
             survey, diagnosis, plan = self.after_fence(plan, choice)
             if serving_survivor is not None:
                 check_caught_up(survey, serving_survivor, plan.given_up)
@@ -114,6 +115,8 @@ class RecoveryRun:
         self.apply(self.driver_for(survey, plan), plan)
         if self.leaves_repair(diagnosis, plan):
             survey, plan = self.repair(plan)
+        if self.failures and plan.remedy is Remedy.REPAIR:
+            survey, plan = self.repair_again(survey, plan)
         report = self.finish(survey, plan, choice, self.driver_for(survey, plan), begun)
 
         # A member that was down could not be compared until now, and must not be left serving other content.
@@ -139,14 +142,33 @@ class RecoveryRun:
         if plan is None or plan.remedy not in (Remedy.REPAIR, Remedy.FINISH):
             return survey, applied
         if survey.same_content and any(node.damage for node in survey.healthy):
+            # The member whose content differs was down, and not compared, at the first prompt.
+            self.losses = losses_of_choice(survey, self.env.transport, None, None)
             self.confirm_replacement(survey, diagnosis, plan)
         self.prepare(survey, plan)
         self.apply(self.driver_for(survey, plan), plan)
         return survey, plan
 
+    def repair_again(self, survey: Survey, applied: Plan) -> tuple[Survey, Plan]:
+        """Do what a second run would, if that cures every failure. Return the last plan that was applied, with its survey."""
+        try:
+            fresh, diagnosis, plan = look(self.env, self.options, run=applied.run)
+        except (Undetermined, Refused):
+            return survey, applied  # the ending reports the failures, and this refusal
+        if plan is None or plan.remedy is not Remedy.REPAIR:
+            return survey, applied
+        # A stopped member shows only at its start that it lacks entries. Any other crash could hit a new member too.
+        have_forgotten = all(has_forgotten_entries(fresh.node(host)) for host in self.failures)
+        if not have_forgotten and not is_remade(self.failures):
+            return survey, applied
+        if set(plan.joins) - set(applied.joins):
+            self.confirm_replacement(fresh, diagnosis, plan)
+        self.failures.clear()
+        self.apply(self.driver_for(fresh, plan), plan)
+        return fresh, plan
+
     def confirm_replacement(self, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
-        """Ask again before replacing a member whose content differs: it was down, and not compared, at the first prompt."""
-        self.losses = losses_of_choice(survey, self.env.transport, None, None)
+        """Ask again before replacing a member that the confirmed plan would have kept."""
         try:
             self.env.confirm(survey, diagnosis, replace(plan, lost_objects=self.losses))
         except Refused as error:
@@ -201,6 +223,19 @@ class RecoveryRun:
             let_go(driver, held)
             raise
         return survey, diagnosis, fresh
+
+    def fence(self, survey: Survey, plan: Plan, fence: Stage, serving_survivor: str | None) -> None:
+        """Stop every etcd, including one that a unit has created since the survey."""
+        try:
+            _apply_fence(self.driver_for(survey, plan), fence, plan.given_up, serving_survivor)
+        except StoppedPartWay as error:
+            if not is_remade(error.failures):
+                raise
+            survey, __, fresh = self.plan_again(plan)
+            rest = fresh.stage("fence") if fresh is not None and fresh.survivor == plan.survivor else None
+            if rest is None:
+                raise
+            _apply_fence(self.driver_for(survey, plan), rest, plan.given_up, serving_survivor)
 
     def after_fence(self, plan: Plan, agreed: Choice | None) -> tuple[Survey, Diagnosis, Plan]:
         """Choose the survivor again, now that every etcd is stopped and its log is final. `agreed` is the confirmed
@@ -276,11 +311,13 @@ class RecoveryRun:
         verified_at = self.env.clock()
 
         # Any other run stays open on the nodes, so that the same command resumes it.
-        closed = outcome == "recovered"
         proof = proof_of(seen, plan)
-        if closed and plan.closing is not None:
-            driver.stage(_with_proof(plan.closing, proof))
-            seen = as_closed(seen, plan.run)
+        if outcome == "recovered" and plan.closing is not None:
+            self.failures.update(driver.close(_with_proof(plan.closing, proof)))
+            if self.failures:
+                outcome = "partial"
+            else:
+                seen = as_closed(seen, plan.run)
 
         # The exit code and the next command come from the conclusion of `diagnose`, so that the two never disagree.
         in_time = await_servers(seen, self.env.transport, self.env.sleep, self.env.clock)
@@ -302,7 +339,7 @@ class RecoveryRun:
             failures=dict(self.failures),
             missing=told.missing,
             hosts=len(seen.nodes),
-            exit_code=_exit_code_after(told) if closed else 0,
+            exit_code=_exit_code_after(told) if outcome == "recovered" else 0,
             next=self.what_remains(survey, seen, plan, told),
             method=self.method,
             excluded=self.excluded,

@@ -20,6 +20,7 @@ from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.restore import restore_state
 from fleetrecover.diagnosis.advice import is_rke
 from fleetrecover.diagnosis.kubernetes import KubernetesHealth, judge_kubernetes
+from fleetrecover.diagnosis.suggestions import recover_from
 from fleetrecover.diagnosis.verification import Expectation, Verification, expectation
 from fleetrecover.errors import (
     FleetRecoverError,
@@ -69,7 +70,11 @@ def _next(survey: Survey, seen: Survey, plan: RestorePlan) -> str:
     if not missing:
         return ""
     unable = {name: plan.left_out[name] for name in plan.unable}
-    return remaining_work(survey, seen, missing=missing, unable=unable, second_cluster=plan.second_cluster)
+    # A dead host still has the old cluster's data, which `recover` gives up only for a named side.
+    recover = recover_from(plan.targets[0])
+    return remaining_work(
+        survey, seen, missing=missing, unable=unable, second_cluster=plan.second_cluster, recover=recover
+    )
 
 
 @dataclass
@@ -112,9 +117,9 @@ class RestoreRun:
         trial = self.trial(survey, plan)
         seen, judgement = self.verify(plan, trial)
         whole = self.means.clock()
+        if judgement.ok and not self.failures and plan.closing is not None:
+            self.failures.update(driver.close(plan.closing))
         closed = judgement.ok and not self.failures
-        if closed and plan.closing is not None:
-            driver.stage(plan.closing)
         writable = driver.moments.get("writable")
         in_time = await_servers(seen, self.means.transport, self.means.sleep, self.means.clock)
         return RestoreReport(

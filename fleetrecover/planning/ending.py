@@ -13,7 +13,7 @@ from fleetrecover.cluster.alarms import alarms_of
 from fleetrecover.cluster.certificates import files_missing
 from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.leaders import leading
-from fleetrecover.cluster.members import ClusterMember, live_seats, quorum, voting
+from fleetrecover.cluster.members import ClusterMember, quorum
 from fleetrecover.cluster.runs import can_undo
 from fleetrecover.diagnosis.advice import engine_advice, is_rke
 from fleetrecover.diagnosis.finding import Finding
@@ -62,13 +62,11 @@ def _availability(survey: Survey) -> str:
         return _("No member takes writes, because of the alarm {alarms}.", alarms=", ".join(sorted(alarms)))
     writable = len(survey.healthy)
     if writable:
-        members = max(writable, len(voting(live_seats(survey, survey.healthy))))
         return ngettext(
-            "The cluster is available: {writable} member of {members} takes writes.",
-            "The cluster is available: {writable} members of {members} take writes.",
+            "The cluster is available: {writable} member takes writes.",
+            "The cluster is available: {writable} members take writes.",
             writable,
             writable=writable,
-            members=members,
         )
     unseen = [node.name for node in survey.nodes if not node.accessible]
     if unseen:
@@ -169,16 +167,25 @@ def describe_failed(checks: Sequence[CheckResult]) -> tuple[str, str]:
 
 
 def remaining_work(
-    first: Survey, last: Survey, *, missing: Sequence[str], unable: Mapping[str, str], second_cluster: Sequence[str]
+    first: Survey,
+    last: Survey,
+    *,
+    missing: Sequence[str],
+    unable: Mapping[str, str],
+    second_cluster: Sequence[str],
+    recover: Rerun = RECOVER,
 ) -> str:
     """Return the state of a cluster that lacks some hosts, and the steps that bring them in, in a safe order.
 
     `missing` are the hosts, and the former members without a host, that are not members. `unable` has the obstacle of each
-    host that has one. It is read from the `first` survey, since the `last` may have read only etcd's state.
+    host that has one. It is read from the `first` survey, since the `last` may have read only etcd's state. `recover` is
+    the command that adds a host which returns with its old data.
     """
     hosts = [node.name for node in last.nodes]
     absent = [name for name in missing if name in hosts and name not in unable]
-    steps = _remove_obstacles(first, last, unable, absent) + _bring_back(absent, one_by_one=bool(second_cluster))
+    steps = _remove_obstacles(first, last, unable, absent) + _bring_back(
+        absent, recover, one_by_one=bool(second_cluster)
+    )
     lines = [_availability(last)]
     if unable:
         lines.append(_("Left out: {reasons}.", reasons=by_host(unable)))
@@ -216,17 +223,23 @@ def _with_recover(advice: str) -> str:
     return Message(advice.template, **{**advice.fields, "again": formatted("`{}`", RECOVER)})
 
 
-def _bring_back(hosts: Sequence[str], *, one_by_one: bool) -> list[str]:
+def _bring_back(hosts: Sequence[str], recover: Rerun, *, one_by_one: bool) -> list[str]:
     """Return the steps for absent hosts. One that returns alone is added before it can meet the others."""
     steps, rest = [], list(hosts)
     while one_by_one and len(rest) > 1:
         host = rest.pop(0)
-        recover = Rerun(RECOVER.arguments, tuple(rest))
+        without_rest = Rerun(recover.arguments, tuple(rest))
         steps.append(
-            _("bring back only {host} (an empty disk is fine), then run `{recover}`", host=host, recover=recover)
+            _("bring back only {host} (an empty disk is fine), then run `{recover}`", host=host, recover=without_rest)
         )
     if rest:
-        steps.append(suggest("bring back {hosts} (an empty disk is fine), then run `{recover}`", hosts=", ".join(rest)))
+        steps.append(
+            _(
+                "bring back {hosts} (an empty disk is fine), then run `{recover}`",
+                hosts=", ".join(rest),
+                recover=recover,
+            )
+        )
     return steps
 
 

@@ -321,9 +321,16 @@ def _reason_against_restart(ctx: PlanContext, node: NodeFacts, member: ClusterMe
         return None
     if own is None:
         return _("its container or unit is missing")
+    if has_forgotten_entries(node):
+        return _("its WAL lacks entries that it has acknowledged")
     if _crashed_during_run(ctx, node, own):
         return _("its etcd fails to run with its data")
     return None
+
+
+def has_forgotten_entries(node: NodeFacts) -> bool:
+    """Return whether etcd has panicked because the leader remembers more of its log than it has. Every start would."""
+    return "is out of range [lastIndex(" in node.last_error
 
 
 def _is_joining(ctx: PlanContext, node: NodeFacts) -> bool:
@@ -380,10 +387,7 @@ def _rejoin_stage(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> Stag
 
 
 def _crashed_during_run(ctx: PlanContext, node: NodeFacts, own: Container) -> bool:
-    """Return whether etcd has exited with an error since this run began, which means it cannot run on its data.
-
-    A member panics at every start if the leader remembers more of its log than it has.
-    """
+    """Return whether etcd has exited with an error since this run began, which means it cannot run on its data."""
     run_dir = ctx.run_dir(node)
     began = run_dir is not None and run_dir.containers and not run_dir.closed and not run_dir.original
     return bool(began) and own.state in ("exited", "dead", "restarting") and own.exit_code != 0

@@ -143,7 +143,9 @@ def _stands_on(node: NodeFacts) -> list[str]:
     hidden = sum(1 for c in node.certificates if c.hidden)
     if hidden:
         words.append(_("{certificates} not readable", certificates=counted(hidden, "certificate")))
-    if bad:
+    if node.supplied_files:  # the certificates are those of another host
+        words.append(_("missing: {paths}", paths=", ".join(node.supplied_files)))
+    elif bad:
         words.append(
             _("{bad} of {certificates} bad", bad=bad, certificates=counted(len(node.certificates), "certificate"))
         )
@@ -360,7 +362,7 @@ def print_follow_up(out: Console, run: str, *, backups: bool, complete: bool = T
         prose(out, padded(_("Delete backups:"), 17) + clean, then=" " * 17)
     if remaining:
         out.print()
-        prose(out, with_line_breaks(remaining), style="bold yellow")
+        prose(out, with_line_breaks(remaining), then="", style="bold yellow")
 
 
 def print_verification(out: Console, verification: Verification, *, whole: bool, dead: Sequence[str] = ()) -> None:

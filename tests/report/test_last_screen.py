@@ -1,0 +1,67 @@
+"""The last screen of a run that has left hosts out."""
+
+import re
+
+import pytest
+
+from fleetrecover.facts import Certificate, FileFault
+from fleetrecover.planning.ending import remaining_work
+from fleetrecover.records.documents import report_document
+from fleetrecover.report.console import print_report, print_verification
+from tests.planning.builders import NO_STATUS, healthy_survey, with_node
+from tests.report.test_console import Screen
+from tests.worlds.typed import off, on, product, say, serving  # noqa: F401 - product is a fixture
+
+
+def without(*dead):
+    world = serving(3, 5)
+    off(world, *dead)
+    return world, say(world, "recover", *dead).report
+
+
+def shown(report, *, terminal=True):
+    screen = Screen(80, terminal=terminal)
+    print_report(screen.out, report)
+    return screen.file.getvalue()
+
+
+@pytest.mark.parametrize("terminal", [True, False])
+def test_dead_hosts_take_one_line_and_fail_no_check_on_the_screen(terminal):
+    __, report = without("n2", "n3")
+    text = shown(report, terminal=terminal)
+    assert text.startswith("Verify: 11 of 11 checks passed\nDeclared dead, and not checked: n2, n3\n\n")
+    assert not re.search("unknown|unreachable|hashes match", text)
+    assert re.findall(r"(?m)^\d\. bring back [^(]*", text) == ["1. bring back only n2 ", "2. bring back n3 "]
+    assert "n2, n3 can form a second cluster" in text
+    assert report.exit_code == 10
+    assert [check["status"] for check in report_document(report)["checks"]].count("unknown") == 4
+
+
+def test_a_silent_host_that_was_not_declared_dead_leaves_its_checks_unknown():
+    __, report = without("n2", "n3")
+    screen = Screen(80)
+    print_verification(screen.out, report.judgement, whole=False, dead=["n2"])
+    assert "7 of 11 checks passed" in screen.file.getvalue()
+
+
+def test_one_dead_host_of_three_is_no_second_cluster():
+    __, report = without("n3")
+    assert "hashes match" in shown(report)
+    assert "second cluster" not in shown(report)
+
+
+def test_the_steps_in_their_order_bring_every_host_back():
+    world, report = without("n2", "n3")
+    codes = []
+    for host, options in re.findall(r"bring back (?:only )?(\w+).*?`fleetrecover recover(.*?)`", report.next):
+        on(world, host)
+        codes.append(say(world, "recover", *options.split()[1::2]).code)
+    assert codes == [10, 0]
+
+
+def test_a_finished_run_never_advises_the_same_command():
+    """After a restore, that would discard every write since."""
+    lacking = Certificate("/n.pem", "", "", "", False, (), None, None, faults=(FileFault("/n.pem", "is missing"),))
+    survey = with_node(healthy_survey(), "n3", certificates=(lacking,), **NO_STATUS)
+    text = remaining_work(survey, survey, missing=["n3"], unable={"n3": "/n.pem is missing"}, second_cluster=())
+    assert text.endswith("reissue the certificate and key, then run `fleetrecover recover`.")
