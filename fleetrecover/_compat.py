@@ -728,6 +728,7 @@ MOVED: dict[str, dict[str, str]] = {
     "runtime.manifest": {
         "runtime.pod_manifest": "ENGINE NAME NAMESPACE REST definition etcd_in parse without_role written"
     },
+    "runtime.manual": {"_legacy.endings": "copy_files"},
     "runtime.served": {
         "runtime.one_cluster": "of_one_cluster",
         "runtime.systemd_facts": (

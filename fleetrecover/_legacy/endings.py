@@ -1,10 +1,11 @@
-"""Released functions that worded the end of a recovery, which `planning.ending` now does."""
+"""Released functions that worded the end of a recovery and its advice. `planning.ending` does that now."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
 from fleetrecover.cluster.members import ClusterMember
+from fleetrecover.commands.shell import join
 from fleetrecover.errors import AGAIN
 from fleetrecover.facts import Survey
 from fleetrecover.language import _, formatted
@@ -32,3 +33,9 @@ def rest_to_do(told: Conclusion, *, rke: bool = False, unable: str = "") -> str:
     if told.missing:
         return reduced_cluster_advice(told.missing, len(told.judgement.members) + len(told.missing), rke=rke)
     return formatted("{}. {}", told.diagnosis.why, told.next)
+
+
+def copy_files(paths: Sequence[str]) -> tuple[str, str]:
+    """Return the two ends of a pipe that copies files to another host, with their owner and mode."""
+    names = (path.lstrip("/") for path in paths)
+    return join(("tar", "-C", "/", "-ch", *names)), "tar -C / --numeric-owner -xp"

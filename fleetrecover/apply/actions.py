@@ -61,6 +61,11 @@ def check_files(driver: Driver, step: s.CheckFiles) -> str:
 
 def install_certificates(driver: Driver, step: s.InstallCertificates) -> str:
     """Send each file over standard input, so that no key is in a script or the journal."""
+    if step.from_host:
+        for path in step.files:
+            read, write = probes.file_bytes(path).command, actions.install_file(path, step.owner)
+            driver.relay(step, step.source, read, write, path, again=True)
+        return counted(len(step.files), "file")
     bundle = read_bundle(Path(step.source))
     for path in step.files:
         content = bundle.get(posixpath.basename(path))

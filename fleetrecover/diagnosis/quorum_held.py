@@ -93,6 +93,7 @@ def _with_remedy(
     if lacking is not None:
         return blocked(lacking, known, None, found, run)
     whole = whole and not frees_space(survey)
+    whole = whole and not any(node.donor for node in survey.nodes)
     whole = whole and not _forced(survey, known) and not any(renamed(survey, node) for node in survey.nodes)
     if run is not None:
         found.append(run_finding(run, undoable=can_undo(survey, run.run)))

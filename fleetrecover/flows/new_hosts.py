@@ -34,7 +34,7 @@ from fleetrecover.snapshots.bucket import BucketStore
 from fleetrecover.snapshots.listing import hosts_by_name, list_snapshots
 from fleetrecover.snapshots.store import obtain
 from fleetrecover.snapshots.transfer import silent
-from fleetrecover.survey.prerequisites import with_instances
+from fleetrecover.survey.prerequisites import with_donors, with_instances
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.util.parsing import load_json
 from fleetrecover.util.signals import scratch
@@ -201,17 +201,18 @@ def survivor_definition(survey: Survey, diagnosis: Diagnosis, finder: Definition
 
 def with_like_certificates(survey: Survey, transport: Transport, like: Path | None) -> Survey:
     """Judge the hosts that lack certificates as if those in `--like` were installed. Raises InputError."""
-    lacking = [node for node in survey.nodes if node.accessible and files_missing(node)]
+    lacking = [node for node in survey.nodes if node.accessible and (node.donor or files_missing(node))]
     if not lacking or not (bundle := read_bundle(like)):
         return survey
     instances = {node.name: own_container(survey, node) or derived_instance(survey, node) for node in lacking}
-    return with_instances(survey, transport, {name: each for name, each in instances.items() if each}, bundle)
+    known = {name: each for name, each in instances.items() if each}
+    return with_donors(with_instances(survey, transport, known, bundle), transport)
 
 
 def with_definitions(survey: Survey, transport: Transport, made: Mapping[str, Definition], like: Path | None) -> Survey:
     """Read what the hosts lack for these definitions. A survey cannot know that while no host has an instance."""
     instances = {name: future_instance(survey, survey.node(name), definition) for name, definition in made.items()}
-    return with_instances(survey, transport, instances, read_bundle(like))
+    return with_donors(with_instances(survey, transport, instances, read_bundle(like)), transport)
 
 
 def with_survivor_definition(survey: Survey, diagnosis: Diagnosis, finder: DefinitionFinder) -> Survey:

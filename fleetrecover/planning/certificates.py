@@ -1,4 +1,4 @@
-"""Plan the installation of the certificates that `--like cluster.rkestate` supplies."""
+"""Plan the installation of the certificates that another host or `--like cluster.rkestate` supplies."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.ownership import data_owner
 
 _AFTER_THE_FENCE = (s.KeepData, s.KeepElsewhere, s.Quarantine, s.BootSeed, s.BumpSeed, s.AdoptRestored, s.AddMember)
-_STARTS = (s.StartOriginal, s.StartRebuilt, s.StartNew, s.Join)
+_STARTS = (s.StartOriginal, s.StartRebuilt, s.StartNew, s.Join, s.AwaitQuorum)
 
 
 def with_certificates(
@@ -23,21 +23,32 @@ def with_certificates(
     It comes before any data is moved or started, and after the fence: a crash-looping etcd would start as soon as it has them.
     """
     instances = [own for node in ctx.survey.nodes if (own := own_container(ctx.survey, node)) is not None]
-    lanes = []
+    steps = []
     for node in ctx.reachable:
         if node.supplied_files and node.name not in ctx.left_out:
             own = own_container(ctx.survey, node) or next(iter(instances), None)
             owner = data_owner(own.spec if own is not None else model, node, ctx.survey.nodes)
-            lanes.append([s.InstallCertificates(*ctx.where(node), ctx.options.like or "", node.supplied_files, owner)])
-    hosts = [lane[0].node for lane in lanes]
-    installing = s.stage("certificates", _("Install the missing certificates"), lanes, hosts)
-    note = _(
-        "the certificates that are missing on {hosts} are installed from {like}",
-        hosts=", ".join(hosts),
-        like=ctx.options.like,
-    )
-    for at, part in enumerate(stages):
-        if part is not None and any(isinstance(step, _AFTER_THE_FENCE + _STARTS) for step in part.steps):
-            ctx.notes.extend([note] if hosts else [])
-            return [*stages[:at], installing, *stages[at:]]
-    return list(stages)
+            source = node.donor or ctx.options.like or ""
+            steps.append(
+                s.InstallCertificates(*ctx.where(node), source, node.supplied_files, owner, from_host=bool(node.donor))
+            )
+    for source in dict.fromkeys(step.source for step in steps):
+        hosts = ", ".join(step.node for step in steps if step.source == source)
+        ctx.notes.append(
+            _(
+                "the certificates that are missing on {hosts} are copied from {source}. No file is overwritten",
+                hosts=hosts,
+                source=source,
+            )
+        )
+    title = _("Install the missing certificates")
+    installing = s.stage("certificates", title, [[step] for step in steps], [step.node for step in steps])
+    at = next((at for at, part in enumerate(stages) if part is not None and _comes_later(part)), len(stages))
+    return [*stages[:at], installing, *stages[at:]]
+
+
+def _comes_later(part: s.Stage) -> bool:
+    """Return whether the certificates are installed before this stage. A repair fences and backs up in one stage."""
+    fences = any(isinstance(step, s.Fence) for step in part.steps)
+    later = _STARTS if fences else _AFTER_THE_FENCE + _STARTS
+    return any(isinstance(step, later) for step in part.steps)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import ClassVar
 
 from fleetrecover import limits
@@ -149,13 +149,18 @@ class CheckFiles(Step, OwnAffair):
 
 @dataclass(frozen=True)
 class InstallCertificates(Step):
-    """Write etcd's missing certificates from `source`, RKE's state file on the workstation. `owner` is etcd's user, or empty."""
+    """Write etcd's missing certificates from `source`: RKE's state file on the workstation, or with `from_host` a host.
+
+    `owner` is etcd's user, or empty.
+    """
 
     words: ClassVar[str] = _("install certificates")
+    tasks: ClassVar[tuple[str, ...]] = ("keep-data", "start")
 
     source: str
     files: tuple[str, ...]
     owner: str
+    from_host: bool = field(default=False, kw_only=True)
 
     def explain(self, rt: Runtime) -> Explained:
         title = _("install the missing certificates from {source}", source=self.source)

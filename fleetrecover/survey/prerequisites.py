@@ -11,7 +11,7 @@ from typing import Any
 
 from fleetrecover.cluster.instances import files_on_host
 from fleetrecover.cluster.members import host_of_url
-from fleetrecover.cluster.obstacles import ROOT, not_supplied
+from fleetrecover.cluster.obstacles import ROOT, misnamed_certificate, not_supplied
 from fleetrecover.commands import evidence, probes
 from fleetrecover.commands.base import Probe
 from fleetrecover.errors import Unsupported
@@ -142,7 +142,9 @@ def with_instances(
         node = replace(node, certificates=read_certificates(reader, node, [each for each, __ in completed]))
         node = with_prerequisites(fleet, reader, node, instance)
         supplied = tuple(sorted({path for __, paths in completed for path in paths}))
-        return replace(node, supplied_files=supplied, missing_paths=not_supplied(node.missing_paths, supplied))
+        return replace(
+            node, supplied_files=supplied, donor="", missing_paths=not_supplied(node.missing_paths, supplied)
+        )
 
     fresh = look_at([survey.node(name).host for name in instances], read) if instances else {}
     known = {name: node for name, node in fresh.items() if isinstance(node, NodeFacts)}
@@ -179,3 +181,87 @@ def _key_digest(pem: bytes) -> str:
     except (ValueError, TypeError, UnsupportedAlgorithm):
         return ""
     return hashlib.sha256(public.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)).hexdigest()
+
+
+def with_donors(survey: Survey, transport: Transport) -> Survey:
+    """Judge each host that lacks certificates as if they were copied from another host, if one has files that fit."""
+    survey = _with_copies(survey, transport)
+    lacking = [node.host for node in survey.nodes if node.accessible and _donors(survey, node)]
+    if not lacking:
+        return survey
+    fresh = look_at(lacking, lambda host: _supplied_by_donor(survey, transport, survey.node(host.name)))
+    known = {name: node for name, node in fresh.items() if isinstance(node, NodeFacts)}
+    return replace(survey, nodes=tuple(known.get(node.name, node) for node in survey.nodes))
+
+
+def _donors(survey: Survey, node: NodeFacts) -> list[NodeFacts]:
+    """Return the hosts that have every file that a node lacks. Members come first, because their CA is the cluster's."""
+    faults = [fault for each in node.certificates for fault in each.faults]
+    # A host's files come from one source, and k3s and RKE2 write their own at each start.
+    if not faults or node.supplied_files or any(each.server is not None for each in node.containers):
+        return []
+    having = [other for other in survey.nodes if all(other.name in fault.donors for fault in faults)]
+    return sorted(having, key=lambda other: (not other.healthy, not other.has_member))
+
+
+def _supplied_by_donor(survey: Survey, transport: Transport, node: NodeFacts) -> NodeFacts:
+    """Return the node's facts with the first donor's files that etcd could run with. No private key is read for this."""
+    reader = NodeReader(node.host, transport)
+    probe = evidence.certificates([evidence.CertificateFiles(c.path, c.key, c.ca) for c in node.certificates])
+    own = reader.read(probe)
+    paths = tuple(sorted({fault.path for each in node.certificates for fault in each.faults}))
+    for donor in _donors(survey, node):
+        theirs = NodeReader(donor.host, transport).read(probe)
+        read = read_certificates(reader, node, list(map(_filled_from, own, theirs)))
+        if len(read) != len(node.certificates) or not all(map(_is_usable, read)):
+            continue
+        pairs = zip(read, node.certificates, strict=True)
+        supplied = replace(
+            node,
+            certificates=tuple(replace(new, peer_hosts=old.peer_hosts) for new, old in pairs),
+            supplied_files=paths,
+            donor=donor.name,
+            missing_paths=not_supplied(node.missing_paths, paths),
+        )
+        if not misnamed_certificate(supplied):
+            return supplied
+    return node
+
+
+def _filled_from(own: evidence.CertificateBytes, theirs: evidence.CertificateBytes) -> evidence.CertificateBytes:
+    """Return what would be read once the missing files are copied. A file that exists stays, however bad it is."""
+    pairs = zip(own.states, theirs.states, strict=True)
+    cert, key, ca = (theirs if pair == ("missing", "there") else own for pair in pairs)
+    states = cert.states[0], key.states[1], ca.states[2]
+    return replace(own, cert=cert.cert, key_digest=key.key_digest, ca=ca.ca, states=states)
+
+
+def _is_usable(found: Certificate) -> bool:
+    is_mismatched = found.key_matches is False or found.ca_matches is False
+    return not (found.faults or found.problem or found.expired or is_mismatched)
+
+
+def _with_copies(survey: Survey, transport: Transport) -> Survey:
+    """Name the hosts that have a copy of each faulty file. RKE keeps every member's certificate on every etcd host."""
+    paths = sorted({fault.path for node in survey.nodes for each in node.certificates for fault in each.faults})
+    if not paths:
+        return survey
+    hosts = [node.host for node in survey.nodes if node.reachable]
+    lacking = look_at(hosts, lambda host: NodeReader(host, transport).read(probes.missing_files(paths)))
+
+    def gives(other: NodeFacts, path: str) -> bool:
+        missing = lacking.get(other.name)
+        # kubeadm has one path for every host's certificate, and the other host's own would name the wrong address.
+        unfit = {*(name for each in other.certificates for name in (each.path, each.key))}
+        unfit |= {fault.path for each in other.certificates for fault in each.faults}
+        return isinstance(missing, tuple) and path not in missing and path not in unfit
+
+    def named(certificate: Certificate) -> Certificate:
+        faults = (
+            replace(fault, donors=tuple(other.name for other in survey.nodes if gives(other, fault.path)))
+            for fault in certificate.faults
+        )
+        return replace(certificate, faults=tuple(faults))
+
+    nodes = (replace(node, certificates=tuple(map(named, node.certificates))) for node in survey.nodes)
+    return replace(survey, nodes=tuple(nodes))

@@ -1,11 +1,13 @@
 """On real hosts: one that cannot take part is fenced and left out, and the same command adds it once it can."""
 
 import json
+import re
 
 import pytest
 
 from fleetrecover.lab import rke, systemd
-from tests.e2e.advice import type_lines
+from fleetrecover.runtime import manual
+from tests.e2e.advice import run_first, type_lines, types, with_sudo_password
 from tests.e2e.newcomer import newcomer_fixture  # noqa: F401 - a lab that is removed afterwards
 from tests.e2e.outages import assert_whole
 from tests.e2e.scenes import image_on
@@ -187,3 +189,67 @@ def test_a_disk_that_was_given_up_is_not_written_to_and_rejoins_once_it_is_mount
         assert original_containers(lab) == before
         assert tree_hash(lab, "etcd3", f"/opt/data/etcd.fleetrecover/{run}/original") == on_disk
         assert lab.shell("etcd3", "ls /var/lib | grep fleetrecover || true") == ""
+
+
+@METHODS
+@types(manual.move_file)
+def test_missing_certificates_are_copied_by_the_run_and_a_bad_one_only_once_it_is_moved_away(fleet, method):
+    lab, tool = with_sudo_password(*fleet(3))
+    written = lab.client().fill("/before/", 100)
+    words = command(lab, tool, method)
+    __, second, third = (f"{SSL}/{host.certificate}-key.pem" for host in lab.state.hosts)
+    lose_data(lab, "etcd2", "etcd3")
+    lab.shell("etcd1", "docker stop etcd")
+    lab.shell("etcd2", f"docker rm etcd; rm -r {SSL}")
+    lab.shell("etcd3", f"echo junk >{third}")
+    ran = tool.run(*words, "-v")
+    assert_serves_without(lab, ran, written, ["etcd3"], "missing on etcd2 are copied from etcd1")
+    assert lab.shell("etcd2", f"stat -c %a {second}") == "600\n"
+    assert lab.shell("etcd3", f"cat {third}") == "junk\n"
+    journals = "".join(path.read_text() for path in tool.state.rglob("*.json*"))
+    assert lab.shell("etcd2", f"sed -n 2p {second}").strip() not in ran.out + ran.err + journals
+    steps = ran.out.partition("Left to do:")[2]
+    type_lines(steps)
+    assert run_first(tool, steps, "--yes", lab.name).code == 0
+    assert_whole(lab, tool, written)
+
+
+@METHODS
+def test_a_quorum_that_is_left_out_is_warned_of_and_gets_its_data_back_from_undo(fleet, method):
+    """The only copies of their keys do not fit their certificates, so the run copies none."""
+    lab, tool = fleet(3)
+    written, others = lab.client().fill("/before/", 100), ("etcd2", "etcd3")
+    words = command(lab, tool, method) + (() if method == "restore" else ("--survivor", "etcd1"))
+    first, second, third = (f"{SSL}/{host.certificate}-key.pem" for host in lab.state.hosts)
+    for name in others:
+        lab.shell(name, f"docker stop etcd; rm {second} {third}")
+    lab.shell("etcd1", f"docker stop etcd; cp {first} {second}; cp {first} {third}")
+    before = [tree_hash(lab, name, f"{DATA}/member") for name in others]
+    ran = tool.run(*words)
+    assert_serves_without(lab, ran, written, others, "is missing")
+    for screen in (ran.err, ran.out):  # the plan, and the result
+        assert "etcd2, etcd3 can form a second cluster" in screen
+    assert not any(lab.host(name).path(f"{DATA}/member").exists() for name in others)
+    undone = tool.run("undo", "--last", "--yes", lab.name)
+    assert undone.code == 0, undone.err
+    assert [tree_hash(lab, name, f"{DATA}/member") for name in others] == before
+
+
+@pytest.mark.parametrize("method", ["auto", "restore"])
+def test_dead_hosts_come_back_with_their_old_data_in_the_printed_order(fleet, method):
+    lab, tool = fleet(3)
+    written = lab.client().fill("/before/", 100)
+    words = command(lab, tool, method)
+    lab.flush()
+    lab.power_off("etcd2", "etcd3")
+    lab.shell("etcd1", "docker stop etcd")
+    ran = tool.run(*words, "--dead", "etcd2,etcd3")
+    assert ran.code == 10, ran.err
+    assert "unreachable" not in ran.out
+    written |= lab.client().fill("/since/", 5)
+    steps = re.findall(r"(?m)^\d\. bring back (?:only )?(\w+)(.*)", ran.out)
+    for (host, step), code in zip(steps, (10, 0), strict=True):
+        lab.power_on(host)
+        added = run_first(tool, step, "--yes", lab.name)
+        assert added.code == code, added.err
+    assert_whole(lab, tool, written)

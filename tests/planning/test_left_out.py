@@ -16,6 +16,7 @@ from tests.fakes.nodes import FakeFleet
 from tests.planning.builders import (
     NO_STATUS,
     UNREACHABLE_HOST,
+    degraded_fleet,
     healthy_survey,
     plan_restore,
     with_container,
@@ -177,3 +178,29 @@ def test_supplied_certificates_are_installed_after_the_fence_and_before_any_star
     assert not any(isinstance(step, s.Fence) for step in made.steps[at:])
     assert not any(isinstance(step, s.StartOriginal | s.Join) for step in made.steps[:at])
     assert any("cluster.rkestate" in note for note in made.notes)
+
+
+@pytest.mark.parametrize("method", ["reseed", "reset", "restore"])
+@pytest.mark.parametrize("hosts", [("n3",), ("n2", "n3")])
+def test_left_out_data_is_backed_up_after_the_fence_and_a_quorum_of_it_is_warned_of(method, hosts):
+    fleet = FakeFleet.broken(3)
+    fleet.databases = True
+    survey = fleet.survey()
+    for host in hosts:
+        survey = with_node(survey, host, missing_paths=("/etc/etcd/token.pem",))
+    made = by_method(survey, method, survivor="n1")
+    for host in hosts:
+        assert [type(step) for step in made.steps if step.node == host] == [s.OpenRun, s.Fence, s.KeepData]
+    is_quorum = len(hosts) == 2
+    assert made.second_cluster == (hosts if is_quorum else ())
+    assert any("second cluster" in note for note in made.notes) is is_quorum
+
+
+@pytest.mark.parametrize("lost_data", [0, 1])
+def test_a_repair_copies_missing_certificates_from_another_host_after_any_fence(lost_data):
+    made = plan(with_node(degraded_fleet(3, lost_data).survey(), "n3", supplied_files=("/ssl/ca.pem",), donor="n1"))
+    [copy] = [step for step in made.steps if isinstance(step, s.InstallCertificates)]
+    assert (copy.node, copy.source, copy.from_host) == ("n3", "n1", True)
+    order = [type(step) for step in made.steps if isinstance(step, s.Fence | s.InstallCertificates | s.Join)]
+    assert order == ([s.Fence, s.InstallCertificates, s.Join] if lost_data else [s.InstallCertificates])
+    assert "the certificates that are missing on n3 are copied from n1. No file is overwritten" in made.notes

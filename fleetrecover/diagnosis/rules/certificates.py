@@ -27,6 +27,8 @@ BAD_FILE = FindingType(
 
 NO_CERTIFICATES = BAD_FILE.variant(N_("{node} lacks the certificates that etcd needs: {paths}"), waits=True)
 
+_TO_BE_COPIED = BAD_FILE.variant(NO_CERTIFICATES.message, N_("`{recover}` copies them from {donor}"))
+
 KEY_MISMATCH = FindingType("certificate-key", Severity.ERROR, BAD_FILE.message, BAD_FILE.advice, check="certificates")
 
 
@@ -53,13 +55,14 @@ def _file_finding(survey: Survey, node: NodeFacts, fault: FileFault) -> Finding:
     faults = files_missing(node)
     donor = next((name for name in fault.donors if all(name in each.donors for each in faults)), None)
     advice: str | None = None
-    if donor is not None:
-        read, write = manual.copy_files([each.path for each in faults])
+    # A run copies only missing files, so the bad ones have to go first. If all are missing, the donor's do not fit.
+    bad = [each.path for each in faults if not each.absent]
+    if donor is not None and bad:
+        moves = " && ".join(manual.move_file(path, f"{path}.bad") for path in bad)
         advice = suggest(
-            "copy the files from {host}: `{read} | {write}`, then `{recover}`",
+            "move the bad files away with `{move}`. Then `{recover}` copies them from {host}",
+            move=OnHost(survey.fleet, node.host, moves),
             host=donor,
-            read=OnHost(survey.fleet, survey.node(donor).host, read, piped=True),
-            write=OnHost(survey.fleet, node.host, write, piped=True),
         )
     elif is_rke(survey) and own_container(survey, node) is None:
         advice = _("only RKE can issue its certificate, and only once the cluster is available without it")
@@ -213,6 +216,8 @@ def certificate_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Yield every finding about a node's certificates."""
     now = (seconds(survey.taken_at) or 0.0) + (node.clock_offset or 0.0)
     yield from file_findings(survey, node)
+    if node.donor:
+        yield _TO_BE_COPIED.on(node.name, paths=", ".join(node.supplied_files), donor=node.donor)
     yield from validity_findings(survey, node)
     if node.kubeadm_certificates:
         yield _kubeadm_finding(survey, node)

@@ -27,8 +27,7 @@ from tests.fakes.nodes import FakeFleet, make_log
 
 CA, CERT, KEY = "/etc/kubernetes/ssl/kube-ca.pem", "/etc/kubernetes/ssl/n.pem", "/etc/kubernetes/ssl/n-key.pem"
 COPY = (
-    f'copy the files from n1: `ssh 10.0.0.1 "tar -C / -ch {CA[1:]}" | ssh 10.0.0.2 "tar -C / --numeric-owner -xp"`, '
-    "then `fleetrecover recover`"
+    f'move the bad files away with `ssh 10.0.0.2 "mv {CA} {CA}.bad"`. Then `fleetrecover recover` copies them from n1'
 )
 
 
@@ -126,6 +125,7 @@ def test_a_missing_empty_or_invalid_tls_file_is_a_fault(
     [fault] = read.faults
     assert fault.path == str(path)
     assert fault.what.startswith(told)
+    assert fault.absent is (how == "gone")
 
 
 def test_a_tls_file_that_cannot_be_checked_is_not_a_fault(pair: CertificateFiles) -> None:
@@ -151,10 +151,10 @@ def test_an_empty_file_counts_as_missing_but_a_directory_does_not(tmp_path: Path
 # --- what follows ---
 
 
-def test_a_missing_ca_is_an_error_with_the_command_that_copies_it() -> None:
-    survey = with_certificates(whole(), n2=certificate(FileFault(CA, "is missing", ("n1",))))
+def test_an_empty_ca_is_an_error_with_the_command_that_makes_room_for_a_copy() -> None:
+    survey = with_certificates(whole(), n2=certificate(FileFault(CA, "is empty", ("n1",))))
     [found] = [f for f in judged(survey).findings if f.code == "certificate-file"]
-    assert (found.severity.value, found.message) == ("error", f"n2: {CA} is missing")
+    assert (found.severity.value, found.message) == ("error", f"n2: {CA} is empty")
     assert found.advice == COPY
 
 
@@ -182,10 +182,10 @@ def test_a_node_with_a_bad_tls_file_is_not_started_if_quorum_does_not_need_it() 
 
 
 def test_a_start_is_blocked_if_quorum_needs_a_node_with_a_bad_tls_file() -> None:
-    gone = certificate(FileFault(CA, "is missing", ("n1",)))
+    gone = certificate(FileFault(CA, "is empty", ("n1",)))
     found = judged(with_certificates(whole(), n2=gone, n3=gone))
     assert (found.verdict, found.remedy) == (Verdict.QUORUM_LOST, Remedy.BLOCKED)
-    with pytest.raises(Refused, match=f"n2: {CA} is missing; nothing was changed") as caught:
+    with pytest.raises(Refused, match=f"n2: {CA} is empty; nothing was changed") as caught:
         refuse(found)
     assert caught.value.code == 20
     assert caught.value.hint == COPY
