@@ -111,11 +111,12 @@ def _faults(found: CertificateBytes) -> tuple[FileFault, ...]:
     """Return the faults of the files themselves. Files that the login user may not read are skipped."""
     wanted = _("holds no certificate in PEM"), _("holds no private key in PEM"), _("holds no certificate in PEM")
     paths = found.files.cert, found.files.key, found.files.ca
-    faults = [
-        (path, foreign if state == "foreign" else _FAULTS.get(state))
-        for path, state, foreign in zip(paths, found.states, wanted, strict=True)
-    ]
-    return tuple(FileFault(path, what) for path, what in faults if path and what is not None)
+    faults = []
+    for path, state, foreign in zip(paths, found.states, wanted, strict=True):
+        what = foreign if state == "foreign" else _FAULTS.get(state)
+        if path and what is not None:
+            faults.append(FileFault(path, what, absent=state == "missing"))
+    return tuple(faults)
 
 
 def _unread(found: CertificateBytes, problem: str, faults: tuple[FileFault, ...]) -> Certificate:

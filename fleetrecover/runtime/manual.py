@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
+from fleetrecover._compat import keep_old_names
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.shell import join, quote
 from fleetrecover.commands.supervisors import MARK
@@ -112,12 +113,6 @@ def install_staged(work: str, data: str) -> str:
     return _all(join(("mv", f"{work}/member", f"{data}/member")), join(("rmdir", work)))
 
 
-def copy_files(paths: Sequence[str]) -> tuple[str, str]:
-    """Return the two ends of a pipe that copies files to another host, with their owner and mode."""
-    names = (path.lstrip("/") for path in paths)
-    return join(("tar", "-C", "/", "-ch", *names)), "tar -C / --numeric-owner -xp"
-
-
 def _etcdctl(hand: ManualCommands, instance: Container | None, words: str) -> str:
     return hand.etcdctl(instance, words) if instance is not None else f"etcdctl {words}"
 
@@ -197,3 +192,6 @@ def rke_up() -> str:
     `--initial-cluster-state=new`, and a majority of such hosts forms an empty cluster.
     """
     return "rke up"
+
+
+keep_old_names(__name__)

@@ -206,7 +206,7 @@ HELD = b"# fleetrecover r20260101T000000Z-abcd: this unit is held while the run 
 OTHER = b"[Service]\nExecStart=/usr/bin/etcd\n[Install]\nWantedBy=lab.target\n"
 
 
-@types(manual.move_data, manual.copy_files)
+@types(manual.move_data)
 def test_a_copied_disk_is_moved_away_and_a_reinstalled_host_gets_its_certificates(fleet: Fleet) -> None:
     lab, tool = with_sudo_password(*fleet(3))
     keys = lab.client().fill("/k/", 5)
@@ -214,14 +214,10 @@ def test_a_copied_disk_is_moved_away_and_a_reinstalled_host_gets_its_certificate
     shutil.copytree(*(lab.host(name).path("/var/lib/etcd/member") for name in ("etcd1", "etcd3")))
     follow(tool, "same-machine")
     key = f"{SSL}/{lab.state.hosts[2].certificate}-key.pem"
-    lab.shell("etcd1", f"chown 52034:52034 {key}")
+    lab.shell("etcd1", "chown -R 52034:52034 /var/lib/etcd")
     lab.shell("etcd3", f"docker rm -f etcd; rm -rf /var/lib/etcd {SSL}")
-    refused = tool.run("recover", "--yes", lab.name)
-    assert refused.code == 10, refused.err
-    assert finding(tool, "run-open") is None
-    follow(tool, "certificate-file")
+    assert tool.recover(lab.name).code == 0
     assert lab.shell("etcd3", f"stat -c %u {key}") == "52034\n"
-    tool.recover(lab.name)
     assert_whole(lab, tool, keys)
 
 
