@@ -300,7 +300,7 @@ def unread_finding(survey: Survey, wish: RecoverOptions, survivor: str | None) -
         problems=_reasons(found),
         survivor=survivor,
         recover=recover_from(survivor or ""),
-        advice=None if survivor else _("fix that, then run the same command again"),
+        advice=None if survivor else _("make those files readable, then run the same command again"),
     )
 
 
