@@ -14,6 +14,7 @@ from fleetrecover.lab import conda, control_plane
 from fleetrecover.lab.api_client import ApiFailed
 from fleetrecover.lab.breaks import BREAKAGES
 from fleetrecover.lab.system import wait_until
+from tests.e2e.advice import types
 from tests.e2e.kube import CLAIM, DISK, NODE_PORT, POD, Kube, pods_of, until
 from tests.e2e.test_history import document, typed
 
@@ -323,6 +324,7 @@ def test_a_held_resource_and_all_of_the_default_namespace_come_back_by_the_print
 
 
 @SLOW
+@types("retain_command", "kubectl patch {}", "kubectl delete {}")
 def test_the_printed_steps_save_a_terminating_claim_and_keep_both_volumes(fleet, programs, tmp_path):
     lab, tool = fleet(1, "3.5.16", kubernetes_version="1.34.3")
     tool = replace(tool, inventory=tmp_path / "hosts.toml")  # this one relies on the order alone

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from itertools import islice
@@ -112,12 +113,18 @@ def _read(path: Path, groups: Groups) -> None:
     if os.access(path, os.X_OK) and text.startswith("#!"):
         raise InputError(
             _("{path} is a dynamic inventory script, which fleetrecover does not run", path=path),
-            hint=_("{path} --list > inventory.json, then --from inventory.json", path=path),
+            hint=_(
+                "run `{path} --list > inventory.json`, then give --from inventory.json",
+                path=shlex.quote(str(path.absolute())),
+            ),
         )
     if path.suffix.lower() == ".toml":
         raise InputError(
             _("{path}: only Ansible can read a TOML inventory", path=path),
-            hint="ansible-inventory -i … --list > inventory.json",
+            hint=_(
+                "run `ansible-inventory -i {path} --list > inventory.json`, then give --from inventory.json",
+                path=shlex.quote(str(path)),
+            ),
         )
     try:
         if path.suffix.lower() in YAML_ENDS:
