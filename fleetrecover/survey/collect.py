@@ -37,7 +37,6 @@ from fleetrecover.facts import (
     IN_CONTAINER,
     UNMOUNTED,
     UNREAD,
-    Certificate,
     Container,
     DataDir,
     EtcdStatus,
@@ -62,6 +61,7 @@ from fleetrecover.survey.prerequisites import (
     certificate_files,
     prerequisite_probes,
     read_certificates,
+    with_donors,
     with_instances,
     with_prerequisites,
 )
@@ -172,7 +172,7 @@ def _complete(fleet: Fleet, transport: Transport, logs: bool, memory: ReadCache,
     """Read every node, and then what depends on the facts of the others."""
     survey = _look(fleet, transport, logs, memory, lookout)
     survey = with_etcd_users(with_etcd_addresses(survey, transport), transport)
-    return _with_donors(_with_future_instances(survey, transport), transport) if logs else survey
+    return with_donors(_with_future_instances(survey, transport), transport) if logs else survey
 
 
 def _read_timed_out(node: NodeFacts) -> bool:
@@ -744,29 +744,3 @@ def _with_future_instances(survey: Survey, transport: Transport) -> Survey:
     bare = [node for node in survey.nodes if node.accessible and not node.containers]
     instances = {node.name: future for node in bare if (future := derived_instance(survey, node)) is not None}
     return with_instances(survey, transport, instances)
-
-
-def _with_donors(survey: Survey, transport: Transport) -> Survey:
-    """Name the hosts that have a copy of each faulty file. RKE keeps every member's certificate on every etcd host."""
-    paths = sorted({fault.path for node in survey.nodes for each in node.certificates for fault in each.faults})
-    if not paths:
-        return survey
-    hosts = [node.host for node in survey.nodes if node.reachable]
-    lacking = look_at(hosts, lambda host: NodeReader(host, transport).read(probes.missing_files(paths)))
-
-    def gives(other: NodeFacts, path: str) -> bool:
-        missing = lacking.get(other.name)
-        # kubeadm has one path for every host's certificate, and the other host's own would name the wrong address.
-        unfit = {*(name for each in other.certificates for name in (each.path, each.key))}
-        unfit |= {fault.path for each in other.certificates for fault in each.faults}
-        return isinstance(missing, tuple) and path not in missing and path not in unfit
-
-    def named(certificate: Certificate) -> Certificate:
-        faults = (
-            replace(fault, donors=tuple(other.name for other in survey.nodes if gives(other, fault.path)))
-            for fault in certificate.faults
-        )
-        return replace(certificate, faults=tuple(faults))
-
-    nodes = (replace(node, certificates=tuple(map(named, node.certificates))) for node in survey.nodes)
-    return replace(survey, nodes=tuple(nodes))
