@@ -5,7 +5,7 @@ Size limits are in `bounds.py`. Those that a user can meet are in `docs/limits.m
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 
 @dataclass(frozen=True)
@@ -20,15 +20,26 @@ class Tries:
     first: float
     longest: float
 
+    def stretched(self, factor: float) -> Tries:
+        """Return the policy that goes on `factor` times as long."""
+        return replace(self, attempts=round(self.attempts * factor), total=self.total * factor)
+
     def __str__(self) -> str:
         pauses = f"{self.first:g} s" if self.first == self.longest else f"{self.first:g} to {self.longest:g} s"
         return f"{self.attempts} tries in {self.total:g} s, {pauses} apart"
 
 
+def stretch_for(connect_timeout: float) -> float:
+    """Return the factor for every wait on a node: they all grow with the connection timeout, and never shrink."""
+    return max(1.0, connect_timeout / CONNECT)
+
+
 # --- SSH connections ---
 
 CONNECT = 10.0
-"""Each stage of a connection (DNS, TCP, key exchange, login), unless the inventory sets `connect_timeout`."""
+"""Connecting and logging in, without the time for typing. `connect_timeout` or ssh's `ConnectTimeout` replaces it."""
+SESSION = 120.0
+"""From an accepted login to a running shell. PAM and sudo may wait for logind, DNS or LDAP."""
 SILENT_PAUSE = 1.0
 """Between the background attempts to reach a silent host. A host that fails sooner is tried by each request instead."""
 SILENT_RECHECK = 0.2
@@ -63,8 +74,8 @@ MASTER_POLL = 0.005
 """The interval between checks for the control socket of an `ssh` master."""
 SESSION_PAUSES = (0.02, 0.05, 0.1, 0.2, 0.4, 0.8)
 """Pauses before a refused session is requested again. A server with a low MaxSessions frees one when another closes."""
-RECONNECT = Tries(attempts=60, total=120.0, first=1.0, longest=5.0)
-"""Reconnecting after a command with an unknown outcome, so that the node's state can be checked."""
+RECONNECT = Tries(attempts=100, total=300.0, first=1.0, longest=5.0)
+"""Waiting for a host that is lost during a run, long enough for a reboot."""
 READ = Tries(attempts=3, total=60.0, first=0.5, longest=5.0)
 """A read from a node that was unreachable, or whose connection dropped."""
 LOOK = Tries(attempts=3, total=60.0, first=0.5, longest=2.0)

@@ -15,6 +15,10 @@ from typing import IO, Protocol, runtime_checkable
 
 from fleetrecover import bounds, limits
 from fleetrecover._compat import keep_old_names
+from fleetrecover.language import _
+
+WAIT_LONGER = _("if the node is only slow, raise connect_timeout under [ssh] in hosts.toml")
+"""The advice in every message about a timeout."""
 
 
 @dataclass(frozen=True)
@@ -34,6 +38,11 @@ class SshSettings:
     connect_timeout: float = limits.CONNECT
     sudo: bool = False
     client: str = "paramiko"
+
+    @property
+    def stretch(self) -> float:
+        """The factor by which `connect_timeout` lengthens every wait on a node."""
+        return limits.stretch_for(self.connect_timeout)
 
 
 @dataclass(frozen=True)

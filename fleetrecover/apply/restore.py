@@ -91,7 +91,7 @@ def ask_trial(driver: Driver, step: s.TrialBoot) -> Proof:
     wait_until(
         isolated_answer(driver, step.node, step.container, ctl, _("etcd fails to run on this snapshot")),
         what=_("the snapshot's test etcd to respond"),
-        timeout=limits.TRIAL,
+        timeout=limits.TRIAL * driver.survey.fleet.ssh.stretch,
         host=step.node,
         interval=limits.POLL_QUARANTINE,
         describe=lambda: describe_instance(driver, step.node, step.container),

@@ -16,8 +16,8 @@ from fleetrecover.cluster.replica import have_diverged, rebootstrapped
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import NodeFacts, Survey
 
-SSH_RESPONDED = frozenset({"host-key", "login", "sudo", "no-program"})
-"""Kinds of problems that prove a host is switched on, because an SSH server responded."""
+SSH_RESPONDED = frozenset({"host-key", "login", "sudo", "no-program", "not-ready", "unknown"})
+"""Kinds of problems that prove a host is switched on, because it answered. `remote.reach` decides on "not-ready"."""
 
 
 def resolved(survey: Survey, wish: RecoverOptions) -> RecoverOptions:
@@ -134,7 +134,7 @@ def _memberships(survey: Survey) -> Iterator[tuple[ClusterMember, ...]]:
 
 
 def ssh_responds(node: NodeFacts) -> bool:
-    """Return whether an SSH server responds on the host, even if it refuses the login."""
+    """Return whether the host has answered anything, even if no command could be run there."""
     return node.reachable or (node.problem is not None and node.problem.kind in SSH_RESPONDED)
 
 

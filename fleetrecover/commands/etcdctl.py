@@ -188,7 +188,16 @@ class Etcdctl:
         # The login is inherited by name. An ETCDCTL_PASSWORD of the container's own would override its password.
         login = [("ETCDCTL_USER", None), ("ETCDCTL_PASSWORD", "")] if self.logs_in else []
         run = partial(self.via.exec, stdin=True) if self.stdin else self.via.exec  # earlier executors lack `stdin`
-        return run(self.container, [*self.environment, *login], _argv(words, timeout, json=json, login=self.logs_in))
+        return run(self.container, [*self.environment, *login], self._argv(words, timeout, json=json))
+
+    def _argv(self, words: Sequence[str], timeout: float, *, json: bool) -> tuple[str, ...]:
+        """Return etcdctl's argv with its timeouts."""
+        output = ("-w", "json") if json else ()
+        dial = limits.ETCD_LOGIN if self.logs_in else min(limits.DIAL, timeout)  # etcdctl logs in as part of dialling
+        stretch = getattr(self.via, "stretch", 1)  # earlier executors have none
+        if stretch > 1:
+            dial, timeout = round(dial * stretch, 1), round(timeout * stretch, 1)
+        return ("etcdctl", f"--dial-timeout={dial}s", f"--command-timeout={timeout}s", *words, *output)
 
     def line(
         self, words: Sequence[str], *, timeout: float = limits.ETCDCTL, json: bool = True, under: Sequence[str] = ()
@@ -204,7 +213,9 @@ class Etcdctl:
         shown = self.line(words, timeout=timeout, json=json) + "\n"
         # The faster way of asking passes variables on a command line, where a password must not be.
         script = (
-            shown if self.logs_in else self.via.ask(self.container, self.environment, _argv(words, timeout, json=json))
+            shown
+            if self.logs_in
+            else self.via.ask(self.container, self.environment, self._argv(words, timeout, json=json))
         )
         return Command(name, script.rstrip("\n") + "\n", timeout=timeout + self._grace, shown=shown)
 
@@ -381,13 +392,6 @@ def settings(endpoint: str, tls: Sequence[str]) -> list[str]:
     """
     files = zip(("ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY"), tls, strict=False)
     return [f"{key}={quote(value)}" for key, value in (("ETCDCTL_API", "3"), ("ETCDCTL_ENDPOINTS", endpoint), *files)]
-
-
-def _argv(words: Sequence[str], timeout: float, *, json: bool, login: bool = False) -> tuple[str, ...]:
-    """Return etcdctl's argv with its timeouts."""
-    told = ("-w", "json") if json else ()
-    dial = limits.ETCD_LOGIN if login else min(limits.DIAL, timeout)  # etcdctl logs in as part of dialling
-    return ("etcdctl", f"--dial-timeout={dial}s", f"--command-timeout={timeout}s", *words, *told)
 
 
 def _says_healthy(result: Result) -> bool:

@@ -60,16 +60,21 @@ class LoginShell:
 
 
 PLAIN = LoginShell(("sh",))
-SUDO = LoginShell(("sudo", "-n", "sh"), "sudo")
+SUDO = LoginShell(("env", "LC_ALL=C", "sudo", "-n", "sh"), "sudo")
 
-# Neither marker appears as such in the command line, which a login shell may echo.
+# No marker appears as such in the command line, which a login shell may echo.
 SUDO_PROMPT = b"fleetrecover%password"
 SUDO_READY = b"fleetrecover ready\n"
+SUDO_PID = re.compile(rb"fleetrecover pid ([1-9][0-9]{1,8})\n")
 SUDO_WITH_PASSWORD = LoginShell(
-    ("env", "LC_ALL=C", "sudo", "-S", "-p", "fleetrecover%%password", "sh", "-c", "'echo fleetrecover ready; exec sh'"),
+    (
+        *("sh", "-c", quote('echo fleetrecover pid $$; exec "$@"'), "sh"),
+        *("env", "LC_ALL=C", "sudo", "-S", "-p", "fleetrecover%%password"),
+        *("sh", "-c", quote("echo fleetrecover ready; exec sh")),
+    ),
     "sudo",
 )
-"""Prints SUDO_PROMPT to standard error for each password that it reads, and SUDO_READY once the shell runs."""
+"""Prints SUDO_PID, then SUDO_PROMPT to standard error for each password that it reads, and SUDO_READY once the shell runs."""
 
 
 def sudo_asks() -> Probe[bool]:

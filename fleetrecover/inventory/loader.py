@@ -397,7 +397,7 @@ class _Table:
             raise self.error(
                 key,
                 _("is {value!r}, which is not a valid container name", value=value),
-                _("`docker ps -a` shows the names"),
+                _("`docker ps -a`, as root on the node, shows the names"),
             )
         if key == "container":
             return value.removeprefix("/")  # `docker inspect` prints names with a leading slash

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from fleetrecover.remote.connection import SshTransport
     from fleetrecover.remote.credentials import Credentials
     from fleetrecover.remote.fanout import fan_out, look_at
+    from fleetrecover.remote.reach import Report
     from fleetrecover.remote.retry import (
         FENCE_POLICY,
         LOOK_POLICY,
@@ -48,11 +49,13 @@ __all__ = [
 _HOMES = {"SshTransport": "connection", "fan_out": "fanout", "look_at": "fanout"}
 
 
-def open_transport(fleet: Fleet, asked: Iterable[Host] = (), credentials: Credentials | None = None) -> Transport:
+def open_transport(
+    fleet: Fleet, asked: Iterable[Host] = (), credentials: Credentials | None = None, report: Report | None = None
+) -> Transport:
     """Return the transport that `[ssh] client` selects: Fabric or the system's ssh(1).
 
     With Fabric, connections to the hosts in `asked` start at once, in parallel with the remaining imports. Without
-    `credentials`, passwords come from the environment alone.
+    `credentials`, passwords come from the environment alone. `report` is told what each connection waits for.
     """
     if credentials is None:
         from fleetrecover.remote.credentials import Credentials  # noqa: PLC0415 - the commands bring their own
@@ -63,18 +66,18 @@ def open_transport(fleet: Fleet, asked: Iterable[Host] = (), credentials: Creden
         from fleetrecover.remote.etcd_login import LoginTransport, read_password  # noqa: PLC0415 - rarely needed
 
         password = read_password(fleet.etcd)  # first, so that its prompt does not mix with one for an SSH key
-        return LoginTransport(_ssh_transport(fleet, asked, credentials), fleet.etcd.user, password)
-    return _ssh_transport(fleet, asked, credentials)
+        return LoginTransport(_ssh_transport(fleet, asked, credentials, report), fleet.etcd.user, password)
+    return _ssh_transport(fleet, asked, credentials, report)
 
 
-def _ssh_transport(fleet: Fleet, asked: Iterable[Host], credentials: Credentials) -> Transport:
+def _ssh_transport(fleet: Fleet, asked: Iterable[Host], credentials: Credentials, report: Report | None) -> Transport:
     if fleet.ssh.client == "openssh":
         from fleetrecover.remote.openssh import OpenSshTransport  # noqa: PLC0415 - one of the two is loaded
 
-        return OpenSshTransport(fleet, credentials=credentials)
+        return OpenSshTransport(fleet, report=report, credentials=credentials)
     from fleetrecover.remote.connection import SshTransport  # noqa: PLC0415 - the same
 
-    transport = SshTransport(fleet, credentials=credentials)
+    transport = SshTransport(fleet, report=report, credentials=credentials)
     transport.begin(asked)
     return transport
 

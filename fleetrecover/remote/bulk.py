@@ -30,6 +30,9 @@ from fleetrecover.remote.config.settings import AGENT, Target
 SMALL = 8 * 1024 * 1024
 """Bytes below which a new connection costs more than it saves."""
 
+CONNECTION_LOST = 255
+"""The exit code of ssh for an error of its own."""
+
 _NO_SLOW_KEY_EXCHANGE = "-sntrup761*"
 """Disables the default of OpenSSH 9.0 to 9.8, which costs a third of a CPU second per login. The next choice is the one
 that Paramiko uses or, from 9.9 on, mlkem768, which is also post-quantum but fast.
@@ -78,7 +81,7 @@ def client_argv(client: str, target: Target, timeout: float, *words: str) -> lis
         f"KexAlgorithms={_NO_SLOW_KEY_EXCHANGE}",
         f"ConnectTimeout={max(1, round(timeout))}",
         "ServerAliveInterval=5",
-        "ServerAliveCountMax=6",
+        keepalive_option(target),
         "LogLevel=ERROR",
         *(f"IdentityFile={_path(p)}" for p in target.keys),
         *(f"CertificateFile={_path(p)}" for p in target.certificates),
@@ -93,6 +96,11 @@ def client_argv(client: str, target: Target, timeout: float, *words: str) -> lis
     for option in options:
         argv += ["-o", option]
     return [*argv, *words] if words[:1] == ("-W",) else [*argv, "--", target.address, *words]
+
+
+def keepalive_option(target: Target) -> str:
+    """Return the option that makes ssh give up a connection after `limits.NO_SIGN`."""
+    return f"ServerAliveCountMax={round(target.stretch * limits.NO_SIGN / limits.KEEPALIVE)}"
 
 
 def agent_option(path: str | None) -> list[str]:
@@ -225,7 +233,7 @@ class ProcessWire:
     def status(self) -> int | None:
         """Return the exit code, or None if ssh lost the connection (exit code 255)."""
         code = self._ended()
-        return None if code is None or code == 255 or code < 0 else code
+        return None if code is None or code == CONNECTION_LOST or code < 0 else code
 
     def _ended(self) -> int | None:
         try:

@@ -10,7 +10,7 @@ from contextlib import closing
 from dataclasses import replace
 from typing import IO, Any, TypeVar
 
-from fleetrecover.commands.login_shell import SUDO, LoginShell
+from fleetrecover.commands.login_shell import LoginShell
 from fleetrecover.errors import FleetRecoverError, SudoFailed
 from fleetrecover.language import _
 from fleetrecover.model import Command, Fleet, Host, Result
@@ -20,6 +20,7 @@ from fleetrecover.remote.config.settings import Target, TargetResolver
 from fleetrecover.remote.conversation import Progress
 from fleetrecover.remote.credentials import Credentials
 from fleetrecover.remote.login_shell import LoginShells
+from fleetrecover.remote.reach import Reach, Report, attempt, is_alive
 from fleetrecover.remote.silence import SilentHosts
 from fleetrecover.util.parsing import internal_error
 
@@ -30,16 +31,24 @@ _T = TypeVar("_T")
 class Carrier(ABC):
     """The base of a `model.Transport`. Subclasses implement `_converse`, `_transfer` and `close`."""
 
-    def __init__(self, fleet: Fleet, settings: TargetResolver, credentials: Credentials | None = None) -> None:
+    def __init__(
+        self,
+        fleet: Fleet,
+        settings: TargetResolver,
+        credentials: Credentials | None = None,
+        *,
+        report: Report | None = None,
+    ) -> None:
         self._settings = settings
         self._credentials = credentials or Credentials()
-        self._timeout = fleet.ssh.connect_timeout
+        self._report: Report = report or (lambda *__: None)
         self._silent = SilentHosts(lambda host: self._is_silent(settings.target(host)))
         self._sudo_refusals: dict[str, SudoFailed] = {}
         self._shells = LoginShells(
             fleet,
             lambda host: settings.target(host).user,
             lambda host, command, shell: self._converse(host, [command], shell)[0],
+            has_password=lambda host: self._credentials.may_answer_sudo(batch_mode=settings.target(host).batch_mode),
         )
 
     def batch(self, host: Host, commands: Sequence[Command]) -> list[Result]:
@@ -47,8 +56,7 @@ class Carrier(ABC):
         if not commands:
             return []
         try:
-            with self._silent.request(host):
-                return self._in_shell(host, lambda shell: self._converse(host, list(commands), shell))
+            return self._in_shell(host, lambda shell: self._converse(host, list(commands), shell))
         except FleetRecoverError:
             raise
         except Exception as error:
@@ -121,8 +129,7 @@ class Carrier(ABC):
         return outcome[0], written
 
     def _stream(self, host: Host, command: Command, **streams: Any) -> Result:
-        with self._silent.request(host):
-            return self._in_shell(host, lambda shell: self._transfer(host, command, shell, **streams))
+        return self._in_shell(host, lambda shell: self._transfer(host, command, shell, **streams))
 
     def _is_silent(self, target: Target) -> bool:
         """Return whether a server gives no answer for a whole connection attempt. Nothing is sent to it."""
@@ -137,12 +144,17 @@ class Carrier(ABC):
                 sock = sockets.ProxySocket(target.proxy_command)
             else:
                 sock = sockets.connect(
-                    target.address, target.port, self._timeout, family=target.family, source=target.bind_address
+                    target.address,
+                    target.port,
+                    target.connect_timeout,
+                    family=target.family,
+                    source=target.bind_address,
                 )
             with closing(sock):
-                if isinstance(sock, sockets.QuickSocket) and not sock.is_tunnel:
+                # The pipes of a command are there before it has connected.
+                if not isinstance(sock, sockets.ProxySocket) and is_alive(target, Reach.PORT):
                     return False
-                sock.settimeout(self._timeout)
+                sock.settimeout(target.connect_timeout)
                 return not sock.recv(1)
         except ConnectionRefusedError:
             return False
@@ -154,19 +166,15 @@ class Carrier(ABC):
         return None
 
     def _in_shell(self, host: Host, work: Callable[[LoginShell], _T]) -> _T:
-        """Do work in the host's shell. If `sudo -n` lacks a password, nothing has run, and it is done with one."""
-        if host.name in self._sudo_refusals:  # sudo reports each attempt of a user who may not use it
+        """Do work in the host's shell."""
+        if host.name in self._sudo_refusals:  # sudo reports each refusal, and PAM may count it towards a lockout
             raise self._sudo_refusals[host.name]
-        shell = self._shells.of(host)
         try:
-            return work(shell)
+            with self._silent.request(host), attempt(self._settings.target(host), self._report):
+                return work(self._shells.of(host))
         except SudoFailed as error:
-            if shell != SUDO:
-                self._sudo_refusals[host.name] = error
-                raise
-            if not self._shells.use_sudo_password(host):
-                raise
-        return self._in_shell(host, work)
+            self._sudo_refusals[host.name] = error
+            raise
 
     @abstractmethod
     def close(self) -> None:

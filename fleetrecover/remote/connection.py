@@ -29,16 +29,17 @@ from fleetrecover.language import _
 from fleetrecover.model import Command, Fleet, Host, Result
 from fleetrecover.remote import failures, sockets
 from fleetrecover.remote.askpass import Askpass, answering
-from fleetrecover.remote.bulk import BulkUnavailable, client_argv
+from fleetrecover.remote.bulk import CONNECTION_LOST, BulkUnavailable, client_argv
 from fleetrecover.remote.carrier import Carrier
 from fleetrecover.remote.config.resolve import find_client
 from fleetrecover.remote.config.settings import Target, TargetResolver
 from fleetrecover.remote.conversation import Conversation, ShellGone, Wire, no_start
-from fleetrecover.remote.credentials import Credentials, Dialogue
+from fleetrecover.remote.credentials import Credentials, Dialogue, is_booting
 from fleetrecover.remote.fanout import fan_out
 from fleetrecover.remote.host_keys import HostKeys
 from fleetrecover.remote.known_hosts import HostKey, Trust, fingerprint
 from fleetrecover.remote.login import Keys, Login
+from fleetrecover.remote.reach import Reach, Report, attempt, reached
 from fleetrecover.remote.sudo import start_process, start_with_password
 
 _LOG = logging.getLogger(__name__)
@@ -70,8 +71,9 @@ class SshTransport(Carrier):
         sleep: Callable[[float], None] = time.sleep,
         bulk_client: str | None = None,
         credentials: Credentials | None = None,
+        report: Report | None = None,
     ) -> None:
-        super().__init__(fleet, settings or TargetResolver(fleet), credentials)
+        super().__init__(fleet, settings or TargetResolver(fleet), credentials, report=report)
         _ensure_user_name()
         self._sleep = sleep
         self._client = find_client() if bulk_client is None else bulk_client
@@ -95,7 +97,8 @@ class SshTransport(Carrier):
     def _greet(self, host: Host) -> None:
         link = self._claim(self._settings.target(host))
         try:
-            link.shell(self._shells.first)
+            with attempt(link.target, self._report):
+                link.shell(SUDO_WITH_PASSWORD if self._shells.use_sudo_password(host) else self._shells.first)
         finally:
             self._release(link)
 
@@ -126,8 +129,8 @@ class SshTransport(Carrier):
 
     def _converse_bulk(self, host: Host, command: Command, shell: LoginShell, streams: Mapping[str, Any]) -> Result:
         target = self._settings.target(host)
-        argv = client_argv(self._client, target, self._timeout, *shell.words)
-        wire = start_process(argv, shell, target, self._credentials, 2 * self._timeout + shell.patience)
+        argv = client_argv(self._client, target, target.connect_timeout, *shell.words)
+        wire = start_process(argv, shell, target, self._credentials, 2 * target.login_timeout + shell.patience)
         try:
             results = self._conversation(host, target, wire, [command], shell, streams).run()
             wire.finish()
@@ -147,6 +150,8 @@ class SshTransport(Carrier):
             while True:
                 wire = link.shell(shell)
                 more = {**streams, "fresh": not wire.used, "keep": True}
+                if not wire.used:
+                    reached(host.name, Reach.LOGIN)
                 wire.used = True
                 with suppress(ShellGone):
                     results = self._conversation(host, target, wire, commands, shell, more).run()
@@ -188,7 +193,8 @@ class SshTransport(Carrier):
             commands=commands,
             shell=shell,
             user=target.user,
-            start_limit=self._timeout + shell.patience,
+            start_limit=target.session_timeout + shell.patience,
+            stretch=target.stretch,
             **streams,
         )
 
@@ -231,7 +237,6 @@ class SshTransport(Carrier):
                         credentials=self._credentials,
                         keys=self._keys,
                         gateway=gateway,
-                        timeout=self._timeout,
                         sleep=self._sleep,
                     )
                 ]
@@ -279,7 +284,8 @@ class _Greeting:
 class _Link:
     """One SSH connection, opened on first use and reopened after a failure. `busy` is held while it is in use.
 
-    It reuses one `sh` for all batches, so a batch costs one round trip and a slow login is paid for once.
+    It reuses one `sh` for all batches, so a batch costs one round trip and a slow login is paid for once. If the login of
+    the `first` link to the server needed an answer, this one shares its connection: another login may cost a one-time code.
     """
 
     def __init__(
@@ -290,8 +296,8 @@ class _Link:
         credentials: Credentials,
         keys: Keys,
         gateway: _Link | None,
-        timeout: float,
         sleep: Callable[[float], None],
+        first: _Link | None = None,
     ) -> None:
         self.target = target
         self.busy = threading.Lock()
@@ -300,7 +306,8 @@ class _Link:
         self._credentials = credentials
         self._keys = keys
         self._gateway = gateway
-        self._timeout = timeout
+        self._first = first
+        self._timeout = target.connect_timeout
         self._sleep = sleep
         self._opening = threading.Lock()
         self._connection: Connection | None = None
@@ -317,8 +324,8 @@ class _Link:
             credentials=self._credentials,
             keys=self._keys,
             gateway=self._gateway,
-            timeout=self._timeout,
             sleep=self._sleep,
+            first=self,
         )
 
     def shown_key(self) -> HostKey | None:
@@ -343,10 +350,17 @@ class _Link:
     def connected(self) -> Connection:
         """Return the connection, made now if there is none that lives."""
         with self._opening:
-            if self._connection is None or not self._connection.is_connected or _is_dead(self._connection.transport):
+            if self._connection is None or _is_dead(self._connection, self.target.stretch):
                 self.drop()
-                self._connection = self._connect()
+                reached(self.target.label, Reach.NOTHING)
+                self._connection = self._lender.connected() if self._lender else self._connect()
+                reached(self.target.label, Reach.LOGIN)
             return self._connection
+
+    @property
+    def _lender(self) -> _Link | None:
+        """The link whose connection this one shares."""
+        return self._first if self._first is not None and self._first.answered else None
 
     def drop(self) -> None:
         """Close the connection, if there is one."""
@@ -381,11 +395,28 @@ class _Link:
         if shell != SUDO_WITH_PASSWORD:
             return start()
         try:
-            return start_with_password(start, self.target, self._credentials, self._timeout)
+            return start_with_password(
+                start, self.target, self._credentials, self.target.session_timeout, run=self._run
+            )
         except BulkUnavailable as error:
             if error.status is None:
+                raise failures.slow_session(self.target, self.target.session_timeout) from error
+            if error.status == CONNECTION_LOST:
                 raise failures.no_command(self.target, str(error)) from error
             raise no_start(self.target.label, self.target.user, error.status, error.err, shell) from error
+
+    def _run(self, line: str) -> None:
+        """Run a command line in another session of the open connection, and wait for it. Raises OSError."""
+        connection = self._connection
+        if connection is None:
+            raise ConnectionError
+        limit = self.target.session_timeout
+        try:
+            with self._bounded(connection, limit), connection.transport.open_session(timeout=limit) as channel:
+                channel.exec_command(line)
+                channel.recv_exit_status()
+        except (paramiko.SSHException, EOFError) as error:
+            raise OSError(str(error)) from error
 
     def leave(self) -> None:
         """End the `sh` that is kept, if there is one."""
@@ -403,37 +434,41 @@ class _Link:
 
     def start(self, shell: str) -> paramiko.Channel:
         """Open a channel and start `shell` in it; the script has not been sent yet, so this may be tried twice."""
-        was_open = self._connection is not None
-        try:
-            return self._start(shell)
-        except (paramiko.SSHException, EOFError, OSError) as error:
-            self.drop()
-            if not was_open or isinstance(error, paramiko.ChannelException):
-                raise failures.no_session(self.target, error, self._timeout) from error
-        # The connection had died since the last batch; nothing was sent.
-        try:
-            return self._start(shell)
-        except (paramiko.SSHException, EOFError, OSError) as error:
-            self.drop()
-            raise failures.no_session(self.target, error, self._timeout) from error
-
-    def _start(self, shell: str) -> paramiko.Channel:
+        earlier = self._connection
         connection = self.connected()
-        with self._bounded(connection):
-            channel = self._open_session(connection.transport)
-            channel.settimeout(self._timeout)
-            channel.exec_command(shell)
+        # PAM opens its session once for a connection. An older connection that hangs has probably died.
+        is_new = connection is not earlier
+        limit = self.target.session_timeout if is_new else self.target.login_timeout
+        begun = time.monotonic()
+        try:
+            with self._bounded(connection, limit):
+                channel = self._open_session(connection.transport, limit)
+                channel.settimeout(limit)
+                channel.exec_command(shell)
+        except (paramiko.SSHException, EOFError, OSError) as error:
+            is_refused = isinstance(error, paramiko.ChannelException)
+            if is_refused and self._lender is not None:  # MaxSessions leaves no choice but another login
+                self._first = self._connection = None
+                return self.start(shell)
+            self.drop()
+            if not is_new and not is_refused:
+                return self.start(shell)
+            reached(self.target.label, Reach.LOGIN)
+            if time.monotonic() - begun >= limit:
+                raise failures.slow_session(self.target, limit) from error
+            raise failures.no_session(self.target, error, limit) from error
+        reached(self.target.label, Reach.LOGIN)
         return channel
 
-    def _open_session(self, transport: paramiko.Transport) -> paramiko.Channel:
+    def _open_session(self, transport: paramiko.Transport, timeout: float) -> paramiko.Channel:
         """Open a session channel. With MaxSessions 1 the server may need a moment to forget the last one."""
         for pause in limits.SESSION_PAUSES:
             try:
-                return transport.open_session(timeout=self._timeout)
+                return transport.open_session(timeout=timeout)
             except paramiko.ChannelException:
                 self.leave()  # it may have the only one that there is
                 self._sleep(pause)
-        return transport.open_session(timeout=self._timeout)
+        return transport.open_session(timeout=timeout)
 
     def _connect(self) -> Connection:
         gateway = self._open_gateway()
@@ -455,7 +490,12 @@ class _Link:
                 self.answered = self.answered or dialogue.answered
                 return connection
         if login.wants_password and not login.again and not login.only_sha1 and isinstance(failure, LoginFailed):
-            raise failures.no_password(self.target, self._credentials, failure, expired=dialogue.password_expired)
+            failure = failures.no_password(self.target, self._credentials, failure, expired=dialogue.password_expired)
+        if login.old_for_certificate and isinstance(failure, LoginFailed):
+            failure = failures.old_for_certificate(self.target, failure)
+        failure = failures.with_banner(failure, dialogue.banner())
+        if is_booting(dialogue.banner()):
+            raise failure
         if may_repeat and login.again:
             return self._log_in(gateway, may_repeat=False)
         if may_repeat and login.cut_off and dialogue.can_answer(self.target.account):
@@ -472,8 +512,9 @@ class _Link:
     def _open(self, login: Login, gateway: Any, dialogue: Dialogue, trust: Trust | None = None) -> Connection:
         connection = self._make(login, gateway, trust)
         sock: sockets.QuickSocket | sockets.ProxySocket | None = None
+        self._server = None
         try:
-            with self._bounded(connection, dialogue):
+            with self._bounded(connection, self.target.login_timeout, dialogue):
                 if connection.gateway is False:
                     sock = self._socket(dialogue)
                     connection.connect_kwargs["sock"] = sock
@@ -489,7 +530,7 @@ class _Link:
             said = sock.said() if isinstance(sock, sockets.ProxySocket) else ""
             if sock is not None:
                 sock.close()
-            raise self._explain(error, login, said, late=dialogue.elapsed >= self._timeout - 0.05) from error
+            raise self._explain(error, login, said, dialogue.elapsed) from error
         connection.connect_kwargs.pop("sock", None)
         _watch(connection.transport)
         return connection
@@ -515,10 +556,11 @@ class _Link:
         connection.client.set_log_channel(_WIRE_LOG)
         return connection
 
-    @staticmethod
-    def _set_limits(connection: Connection, left: float) -> None:
+    def _set_limits(self, connection: Connection, left: float) -> None:
         connection.connect_timeout = left
-        connection.connect_kwargs.update(banner_timeout=left, auth_timeout=left, channel_timeout=left)
+        connection.connect_kwargs.update(
+            banner_timeout=left, auth_timeout=self.target.login_timeout, channel_timeout=left
+        )
 
     def _socket(self, dialogue: Dialogue) -> sockets.QuickSocket | sockets.ProxySocket:
         """Return what reaches the server where no jump host does: TCP, or the pipes of its ProxyCommand."""
@@ -561,6 +603,7 @@ class _Link:
         Re-keying in the middle of a bulk transfer can deadlock (paramiko#822); AES-GCM and AES-CTR are good for far
         more than what we move. Only this instance is changed.
         """
+        reached(self.target.label, Reach.PORT)
         transport = self._server = OfferedTransport(_Heard(sock), **options)
         transport.packetizer.REKEY_BYTES = _NEVER
         transport.packetizer.REKEY_PACKETS = 1 << 31
@@ -569,7 +612,15 @@ class _Link:
         wanted.key_types = _first(_algorithms(self._host_keys.trust(self.target).kinds), wanted.key_types)
         return transport
 
-    def _explain(self, error: Exception, login: Login, said: str, *, late: bool) -> RemoteError:
+    def _explain(self, error: Exception, login: Login, said: str, elapsed: float) -> RemoteError:
+        has_spoken = self._server is not None and self._server.sock.has_spoken
+        if has_spoken:
+            reached(self.target.label, Reach.SERVER)
+        elif isinstance(error, ConnectionRefusedError):
+            reached(self.target.label, Reach.PORT)
+        late = elapsed >= (self.target.login_timeout if has_spoken else self._timeout) - limits.GLANCE
+        if late and has_spoken:
+            return failures.slow_login(self.target)
         if isinstance(error, paramiko.ssh_exception.IncompatiblePeer) and self._server is not None:
             return failures.incompatible(self.target, error, self._server)
         if (login.tried or login.wants_password or isinstance(error, paramiko.AuthenticationException)) and not late:
@@ -584,22 +635,24 @@ class _Link:
                 rsa_refused=login.rsa_refused,
                 only_sha1=login.only_sha1,
             )
-        if late and not isinstance(error, TimeoutError):
+        if late and self._server is not None:
             return failures.silent(self.target, self._timeout, said)
+        if late and not isinstance(error, TimeoutError):  # the jump host got no answer
+            error = TimeoutError()
         return failures.unreachable(self.target, error, self._timeout, said)
 
     @contextmanager
-    def _bounded(self, connection: Connection, dialogue: Dialogue | None = None) -> Iterator[None]:
-        """Close the connection if what is inside takes longer than the connect timeout, apart from a dialogue's waits.
+    def _bounded(self, connection: Connection, limit: float, dialogue: Dialogue | None = None) -> Iterator[None]:
+        """Close the connection if what is inside takes longer than `limit` seconds, apart from a dialogue's waits.
 
         Some of Paramiko's waits have no timeout of their own, such as that for the reply to an exec request.
         """
         ended = threading.Event()
 
         def watch() -> None:
-            left = self._timeout
+            left = limit
             while not ended.wait(left):
-                left = self._timeout - dialogue.elapsed if dialogue is not None else 0
+                left = limit - dialogue.elapsed if dialogue is not None else 0
                 if left <= 0:
                     connection.client.close()
                     return
@@ -637,6 +690,7 @@ class _Heard:
     def __init__(self, sock: Any) -> None:
         self._sock = sock
         self._ahead = io.BytesIO()
+        self.has_spoken = False
         self.last = time.monotonic()
 
     def recv(self, size: int) -> bytes:
@@ -646,6 +700,7 @@ class _Heard:
             self._ahead = io.BytesIO(self._sock.recv(max(size, _AHEAD)))
             data = self._ahead.read(size)
         if data:
+            self.has_spoken = True
             self.last = time.monotonic()
         return data
 
@@ -684,9 +739,9 @@ def _watch(transport: paramiko.Transport) -> None:
     transport.packetizer.set_keepalive(limits.KEEPALIVE, ask)
 
 
-def _is_dead(transport: paramiko.Transport | None) -> bool:
-    """Return whether the server has been silent for too long."""
-    return transport is not None and time.monotonic() - transport.sock.last > limits.NO_SIGN
+def _is_dead(connection: Connection, stretch: float) -> bool:
+    """Return whether the connection has ended, or the server has been silent for too long."""
+    return not connection.is_connected or time.monotonic() - connection.transport.sock.last > limits.NO_SIGN * stretch
 
 
 class KnownKeysOnly(paramiko.RejectPolicy):  # type: ignore[misc]

@@ -9,15 +9,18 @@ from __future__ import annotations
 import re
 import time
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from typing import IO, Protocol
 
 from fleetrecover import bounds, limits
 from fleetrecover._compat import keep_old_names
 from fleetrecover.commands.login_shell import PLAIN, LoginShell
 from fleetrecover.errors import LoginFailed, OutcomeUnknown, RemoteError, SudoFailed, SudoHangs, TooMuch, Unreachable
-from fleetrecover.language import _
-from fleetrecover.model import ARRIVING, Command, Result
+from fleetrecover.language import _, joined
+from fleetrecover.model import ARRIVING, WAIT_LONGER, Command, Result
+from fleetrecover.remote import failures
+from fleetrecover.remote.credentials import is_booting
+from fleetrecover.remote.reach import Reach, reached
 from fleetrecover.remote.script import OPENING, Cutter, Flood, Script, batch_script, seconds
 from fleetrecover.runtime import manual
 
@@ -66,7 +69,8 @@ class Conversation:
     """Runs commands over a wire. `host` names the node in errors; `start_limit` bounds the start of `sh`, in seconds.
 
     `source` is streamed to the (one) command's standard input; `sink` takes its standard output. `fresh` means that
-    this `sh` has received nothing yet. With `keep` it is reused afterwards, so its input stays open.
+    this `sh` has received nothing yet. With `keep` it is reused afterwards, so its input stays open. `stretch`
+    multiplies the timeouts of the commands and of the connection.
     """
 
     host: str
@@ -81,9 +85,11 @@ class Conversation:
     fresh: bool = True
     keep: bool = False
     clock: Callable[[], float] = time.monotonic
+    stretch: float = field(default=1.0, kw_only=True)
 
     def __post_init__(self) -> None:
-        self._script: Script = batch_script(self.commands, stdin=self.source is not None)
+        self._stretched = [replace(command, timeout=command.timeout * self.stretch) for command in self.commands]
+        self._script: Script = batch_script(self._stretched, stdin=self.source is not None)
         self._moved = 0
         most = [command.most for command in self.commands]
         self._out = Cutter(self._script.nonce, self._store if self.sink is not None else None, most)
@@ -108,15 +114,17 @@ class Conversation:
                 return self._results()
             if self._done != step:
                 step, since = self._done, self.clock()
+                if step and self.fresh:
+                    reached(self.host, Reach.SHELL)
             if self.wire.closed:
                 raise self._cut_off()
             self._send()
             now = self.clock()
-            if now > since + self._limit() and now > heard + limits.SILENCE:
+            if now > since + self._limit() and now > heard + limits.SILENCE * self.stretch:
                 raise self._stalled(now - since)
-            if now > since + self._limit() + OVERTIME:
+            if now > since + self._limit() + OVERTIME * self.stretch:
                 raise self._endless(now - since)
-            if now > max(heard, self.wire.heard) + limits.NO_SIGN:
+            if now > max(heard, self.wire.heard) + limits.NO_SIGN * self.stretch:
                 raise self._dead(now - max(heard, self.wire.heard))
             if came <= _AT_ONCE:
                 self.wire.wait(limits.LISTEN, to_write=bool(self._outbox) or self._may_stream)
@@ -154,7 +162,7 @@ class Conversation:
     def _limit(self) -> float:
         if self._done == 0:
             return self.start_limit
-        return seconds(self.commands[self._done - 1].timeout) + limits.KILL_GRACE
+        return seconds(self._stretched[self._done - 1].timeout) + limits.KILL_GRACE
 
     def _send(self) -> None:
         """Send what there is room for: the script, and after `sh` has started, the source."""
@@ -223,13 +231,15 @@ class Conversation:
         )
 
     def _dead(self, after: float) -> RemoteError:
+        return self._timed_out(_("no keepalive for {after:.0f} s", after=after), after)
+
+    def _timed_out(self, why: str, after: float) -> RemoteError:
         if self._done == 0 and not self._script_sent:
-            return Unreachable(
-                self.host, _("no response for {after:.0f} s. Nothing was run", after=after), hint=_("run it again")
-            )
-        return unknown(
-            self.host, self.commands, max(0, self._done - 1), _("no keepalive for {after:.0f} s", after=after)
-        )
+            reason = _("no response for {after:.0f} s. Nothing was run", after=after)
+            return Unreachable(self.host, reason, hint=joined("; ", [_("run it again"), WAIT_LONGER]))
+        error = unknown(self.host, self.commands, max(0, self._done - 1), why)
+        error.hint = joined("; ", [error.hint or "", WAIT_LONGER])
+        return error
 
     def _endless(self, after: float) -> RemoteError:
         """Return the error for a node that keeps sending after the time limit."""
@@ -253,13 +263,7 @@ class Conversation:
     def _stalled(self, after: float) -> RemoteError:
         if self._done == 0 and self.shell.by:
             return slow_start(self.host, self.user, self.commands, after, self.shell)
-        if self._done == 0 and not self._script_sent:
-            return Unreachable(
-                self.host, _("no response for {after:.0f} s. Nothing was run", after=after), hint=_("run it again")
-            )
-        return unknown(
-            self.host, self.commands, max(0, self._done - 1), _("no response for {after:.0f} s", after=after)
-        )
+        return self._timed_out(_("no response for {after:.0f} s", after=after), after)
 
 
 def unknown(host: str, commands: Sequence[Command], running: int, why: str) -> OutcomeUnknown:
@@ -298,6 +302,10 @@ def no_shell(host: str, user: str, status: int, said: str) -> LoginFailed:
 
 def no_start(host: str, user: str, status: int, said: str, shell: LoginShell) -> RemoteError:
     """Return the error for a login in which `sh` did not start, directly or through sudo or the container runtime."""
+    if failures.is_expired(said):
+        return failures.expired_password(host, user, said)
+    if is_booting(said):  # without PAM, sshd shows /etc/nologin in the session
+        return failures.with_banner(no_shell(host, user, status, said), said)
     if shell.sudo:
         return sudo_failed(host, user, said)
     if shell.engine:
@@ -339,7 +347,9 @@ def slow_start(host: str, user: str, commands: Sequence[Command], after: float, 
             hint=_(
                 "log in and try `time {engine} version`. The container runtime may be overloaded, or its disk hung",
                 engine=shell.engine,
-            ),
+            )
+            + "; "
+            + WAIT_LONGER,
         )
     return SudoHangs(
         host,
@@ -357,20 +367,22 @@ def slow_start(host: str, user: str, commands: Sequence[Command], after: float, 
 
 
 def sudo_failed(host: str, user: str, said: str) -> SudoFailed:
-    """Return the error for a refused `sudo -n`, with what to configure."""
-    return SudoFailed(
-        host,
-        _(
-            "`sudo -n sh` was refused for {user}: {details}",
-            user=user or _("the login user"),
-            details=said or _("no error output"),
-        ),
-        hint=_(
-            "allow it on the node with `visudo -f /etc/sudoers.d/fleetrecover`: `{user} ALL=(root) NOPASSWD: ALL` "
-            "and, if sudo requires a terminal, `Defaults:{user} !requiretty`. Or log in as root and set sudo = false",
-            user=user or "USER",
-        ),
+    """Return the error for a sudo that has exited without starting the shell, with what to configure."""
+    if re.search("(password|authentication) is required", said):  # the second wording is that of sudo-rs
+        return failures.sudo_needs_password(host, user)
+    reason = _(
+        "sudo does not let {user} run `sh`: {details}",
+        user=user or _("the login user"),
+        details=said or _("no error output"),
     )
+    if re.search(r"\blocked|incorrect password", said):  # PAM refuses a locked account without asking
+        return SudoFailed(host, reason, hint=failures.maybe_locked(user))
+    hint = _(
+        "allow it as root on the node with `visudo -f /etc/sudoers.d/fleetrecover`: `{user} ALL=(root) ALL` "
+        "and, if sudo requires a terminal, `Defaults:{user} !requiretty`. Or log in as root and set sudo = false",
+        user=user or "USER",
+    )
+    return SudoFailed(host, reason, hint=hint)
 
 
 keep_old_names(__name__)

@@ -4,7 +4,8 @@ They exist only in memory, and no `Command` holds one. Accounts lock after a few
 
 - a password that an account has not accepted yet is sent to one account at a time;
 - an account is never sent a password again that it has refused;
-- a password that has been refused, and accepted nowhere, is not sent to the other hosts.
+- a password that has been refused, and accepted nowhere, is not sent to the other hosts;
+- a jump host's password is never sent to a node.
 """
 
 from __future__ import annotations
@@ -36,6 +37,11 @@ _MOST_REFUSALS = 3
 _PASSWORD = re.compile(r"password|密码", re.IGNORECASE)
 _ONE_TIME = re.compile(r"one.?time|\botp\b|\btoken\b|\bcode\b|动态|验证码", re.IGNORECASE)
 _PASSWORD_CHANGE = re.compile(r"\b(new|current|old)\b.*password|(新的?|当前的?) ?密码", re.IGNORECASE)
+
+
+def is_booting(said: str) -> bool:
+    """Return whether a server's message is the one with which systemd keeps ordinary users out during a reboot."""
+    return re.search(r"system is (booting|going down)", said, re.IGNORECASE) is not None
 
 
 class SecretKind(Enum):
@@ -119,6 +125,11 @@ class Credentials:
         """Return whether a secret of this kind was given beforehand."""
         return self._given_for(kind) is not None
 
+    def may_answer_sudo(self, *, batch_mode: bool) -> bool:
+        """Return whether there is any source for sudo's password."""
+        may_ask = self.prompt is not None and not batch_mode
+        return may_ask or self.is_given(SecretKind.SUDO) or self.is_given(SecretKind.LOGIN)
+
     def was_refused(self, account: Account) -> bool:
         """Return whether an account has refused a secret and accepted none since."""
         record = self._records[account]
@@ -171,7 +182,7 @@ class Credentials:
             likely = [each for each in own if each[0].label == account.label]
             likely += [each for each in own if each[0].kind is SecretKind.SUDO]
         else:
-            likely = [each for each in own if each[0].kind is not SecretKind.SUDO]
+            likely = [each for each in own if each[0].kind is account.kind]
         yield from (record.accepted for __, record in likely if record.accepted is not None)
 
     def _given_for(self, kind: SecretKind) -> str | None:
@@ -209,6 +220,7 @@ class Dialogue:
 
     After `secret`, the caller reports the outcome with `accepted`, `refused` or `withdrawn`. Other attempts wait for
     that. `answered` says whether any answer was given. Timeouts count from `elapsed`, so that nobody has to type fast.
+    `banner` returns the messages that the server has shown so far.
     """
 
     def __init__(self, credentials: Credentials, prompt: Prompt | None) -> None:
@@ -222,6 +234,12 @@ class Dialogue:
         self.answered = False
         self.longest_wait = 0.0
         self.password_expired = False
+        self.banner: Callable[[], str] = lambda: ""
+
+    @property
+    def _is_kept_out(self) -> bool:
+        """Whether a booting server has turned an answer away. That says nothing about the password."""
+        return self.answered and is_booting(self.banner())
 
     @property
     def elapsed(self) -> float:
@@ -241,6 +259,8 @@ class Dialogue:
 
     def can_answer(self, account: Account) -> bool:
         """Return whether `secret` may have something to send. A login that is begun and abandoned counts as a failure."""
+        if self._is_kept_out:
+            return False
         may_ask = self._prompt is not None and self._credentials._may_ask(account)
         return may_ask or self._credentials._known(account) is not None
 
@@ -249,6 +269,8 @@ class Dialogue:
 
         A question for the same account means that the last secret was refused, one for another that it was accepted.
         """
+        if self._is_kept_out:
+            return None
         if self.pending == account:
             self.refused()
         elif self.pending is not None:
@@ -323,6 +345,8 @@ class Dialogue:
         self._end_turn()
 
     def _settle(self, *, accepted: bool, keep_turn: bool = False) -> None:
+        if not accepted and self._is_kept_out:
+            self.withdrawn()
         if self._pending is not None:
             account, value = self._pending
             record = self._credentials._records[account]

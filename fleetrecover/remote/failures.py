@@ -7,10 +7,11 @@ import re
 import shlex
 import socket
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+from fleetrecover.commands.base import TIMED_OUT
 from fleetrecover.errors import (
     CommandFailed,
     HostKeyProblem,
@@ -21,11 +22,12 @@ from fleetrecover.errors import (
     Unreachable,
 )
 from fleetrecover.language import _, formatted, joined
-from fleetrecover.model import Result
+from fleetrecover.model import WAIT_LONGER, Result
 from fleetrecover.remote.config.settings import DEFAULT_PORT, Target
-from fleetrecover.remote.credentials import Credentials, SecretKind
+from fleetrecover.remote.credentials import Credentials, SecretKind, is_booting
 from fleetrecover.remote.known_hosts import Trust, lookup_name
 from fleetrecover.remote.sockets import LookupTimeout
+from fleetrecover.util.text import visible
 
 _UNREACHABLE = {
     errno.ECONNREFUSED: _("connection refused (sshd is not listening)"),
@@ -37,6 +39,12 @@ _UNREACHABLE = {
 }
 
 _WITHHELD = _("the password was not tried, because it was refused elsewhere and the account could get locked")
+
+_EXPIRED = re.compile(
+    r"password (has |is )?expired|password change required|required to change your password", re.IGNORECASE
+)
+_QUOTED = 300
+"""Characters from the end of a banner. PAM's reason follows any legal notice."""
 
 _SHA1 = {
     "kex_algo_list": (_("key exchange"), "KexAlgorithms", re.compile("sha1")),
@@ -72,7 +80,7 @@ def unreachable(target: Target, error: BaseException, timeout: float, said: str 
             if isinstance(error, LookupTimeout)
             else _("{location} timed out after {timeout:g} s", location=where, timeout=timeout)
         )
-        return Unreachable(target.label, reason, hint=try_it(target))
+        return Unreachable(target.label, reason, hint=after_timeout(target))
     if isinstance(error, OSError) and error.errno in _UNREACHABLE:
         return Unreachable(target.label, formatted("{}: {}", where, _UNREACHABLE[error.errno]), hint=try_it(target))
     if isinstance(error, ChannelException):
@@ -114,6 +122,56 @@ def no_session(target: Target, error: BaseException, timeout: float) -> Unreacha
     return unreachable(target, error, timeout)
 
 
+def slow_session(target: Target, after: float) -> Unreachable:
+    """Return the error for a server that accepts the login, and then opens no session in time."""
+    reason = _(
+        "{address} accepted the login of {user}, but opened no session in {after:.0f} s. Nothing was run",
+        address=target.address,
+        user=target.user,
+        after=after,
+    )
+    return Unreachable(target.label, reason, hint=after_timeout(target))
+
+
+def slow_login(target: Target) -> Unreachable:
+    """Return the error for a server that has answered, and then does not finish the login in time."""
+    reason = _("{address} answered, but the login timed out", address=target.address)
+    return Unreachable(target.label, reason, hint=after_timeout(target))
+
+
+def with_banner(error: RemoteError, banner: str) -> RemoteError:
+    """Return the error of a failed login with the server's own words. A host that is booting is worth another try."""
+    if not banner.strip():
+        return error
+    if is_booting(banner):
+        reason = _("the host is rebooting, and admits no login yet")
+        error = Unreachable(error.host, reason, hint=_("wait until it has booted, then run the same command again"))
+    quoted = visible(" ".join(banner.split())[-_QUOTED:])
+    reason = _('{reason}. The server says: "{banner}"', reason=error.reason, banner=quoted)
+    return type(error)(error.host, reason, hint=error.hint)
+
+
+def is_expired(said: str) -> bool:
+    """Return whether sshd, PAM or sudo says that the password has to be changed."""
+    return _EXPIRED.search(said) is not None
+
+
+def expired_password(host: str, user: str, said: str) -> RemoteError:
+    """Return the error for a session or a sudo that demands a new password."""
+    reason = _("the password of {account} has expired", account=user)
+    hint = _("log in with ssh and change it, then run the same command again")
+    return with_banner(LoginFailed(host, reason, hint=hint), said)
+
+
+def maybe_locked(user: str) -> str:
+    """Return the hint for a refused password. PAM refuses the right one in the same way while the account is locked."""
+    return _(
+        "if the password is right, the account may be locked after failed logins. Wait, or run "
+        "`faillock --user {user} --reset` as root on the node",
+        user=shlex.quote(user),
+    )
+
+
 def no_command(target: Target, why: str) -> Unreachable:
     """Return the error for a server that accepts the login but refuses a session."""
     return Unreachable(
@@ -140,7 +198,7 @@ def silent(target: Target, timeout: float, said: str = "") -> Unreachable:
             port=target.port,
             timeout=timeout,
         ),
-        hint=_("{command}. The node may be overloaded, or its disk may be hung", command=try_it(target)),
+        hint=_("{command}. The node may be overloaded, or its disk may be hung", command=after_timeout(target)),
     )
 
 
@@ -171,9 +229,21 @@ def signs_with_sha1_only(server: Any) -> str:
     OpenSSH accepts SHA-2 since 7.2, and since then lists its algorithms in server-sig-algs.
     """
     takes = bytes(server.server_extensions.get("server-sig-algs", b"")).decode("ascii", "replace")
-    version = re.search(r"OpenSSH_(\d+)\.(\d+)", str(server.remote_version or ""))
-    old = version is not None and (int(version[1]), int(version[2])) < (7, 2)
+    old = is_openssh_before(server, (7, 2))
     return _software(server) if ("rsa-sha2" not in takes if takes else old) else ""
+
+
+def is_openssh_before(server: Any, release: tuple[int, int]) -> bool:
+    """Return whether the server says that it is an OpenSSH older than this."""
+    version = re.search(r"OpenSSH_(\d+)\.(\d+)", str(server.remote_version or ""))
+    return version is not None and (int(version[1]), int(version[2])) < release
+
+
+def old_for_certificate(target: Target, refusal: RemoteError) -> LoginFailed:
+    """Return the error for an RSA user certificate that the server knows only under its SHA-1 name (paramiko#2017)."""
+    reason = _("{refusal}. Paramiko cannot offer an RSA certificate to OpenSSH before 7.8", refusal=refusal.reason)
+    way = old_server(target, "PubkeyAcceptedKeyTypes +ssh-rsa-cert-v01@openssh.com")
+    return LoginFailed(target.label, reason, hint=_("use an ed25519 or ecdsa key; or {old_server}", old_server=way))
 
 
 def _software(server: Any) -> str:
@@ -268,7 +338,7 @@ def _not_in_known_hosts(target: Target, key: ShownKey, trust: Trust) -> HostKeyP
             "UserKnownHostsFile={commands} {route}`, or collect it with `ssh-keyscan -p {port} {address}` over a "
             "network that you trust",
             commands=_typed(files),
-            route=route(target),
+            route=route(replace(target, own_known_hosts=False)),
             port=target.port,
             address=target.address,
         ),
@@ -374,7 +444,8 @@ def login_failed(
         )
     elif beyond:
         hint = _(
-            '{beyond} needs the OpenSSH client. Set client = "openssh", or load its keys with `ssh-add -s`. {hint}',
+            '{beyond} needs the OpenSSH client. Set client = "openssh", or load its keys with `ssh-add -s {provider}`. {hint}',
+            provider=shlex.quote(beyond[0].partition(" ")[2]),
             beyond=beyond[0],
             hint=hint,
         )
@@ -409,10 +480,13 @@ def no_password(
     if credentials.was_refused(account):
         reason = _("{address} refused the password of {user}", address=target.address, user=target.user)
         hint = _("check the password, and that sshd lets {user} log in with one", user=target.user)
-        return LoginFailed(target.label, reason, hint=hint)
+        return LoginFailed(target.label, reason, hint=joined("; ", [hint, maybe_locked(target.user)]))
     if credentials.is_withheld(account):
         return LoginFailed(target.label, _WITHHELD, hint=_("check ${variable}", variable=account.kind.value))
-    if credentials.has_accepted(account) or (credentials.is_given(account.kind) and credentials.prompt is None):
+    if credentials.has_accepted(account) and credentials.prompt is not None:
+        reason = _("{address} did not complete the login of {user}", address=target.address, user=target.user)
+        return LoginFailed(target.label, reason, hint=try_it(target))
+    if credentials.is_given(account.kind) and credentials.prompt is None:
         reason = _("{address} asks for more than a password", address=target.address)
         return LoginFailed(target.label, reason, hint=_("run the command on a terminal, and answer its questions"))
     reason = _(
@@ -438,17 +512,22 @@ def no_proxy_password(target: Target) -> LoginFailed:
 
 def no_sudo_password(target: Target, credentials: Credentials) -> SudoFailed:
     """Return the error for a sudo that asks for a password, and got none that it accepts."""
-    reason = _("sudo needs a password for {user}, and none was given", user=target.user)
+    error = sudo_needs_password(target.label, target.user)
     if credentials.was_refused(target.sudo_account):
         reason = _("sudo refused the password of {user}", user=target.user)
-    elif credentials.is_withheld(target.sudo_account):
-        reason = _WITHHELD
-    hint = _(
-        "type sudo's password on a terminal, set ${variable}, or add `{user} ALL=(root) NOPASSWD: ALL` to sudoers",
-        variable=SecretKind.SUDO.value,
-        user=target.user,
+        return SudoFailed(target.label, reason, hint=formatted("{}; {}", error.hint, maybe_locked(target.user)))
+    if credentials.is_withheld(target.sudo_account):
+        return SudoFailed(target.label, _WITHHELD, hint=error.hint)
+    return error
+
+
+def sudo_needs_password(host: str, user: str) -> SudoFailed:
+    """Return the error for a sudo that asks for a password when there is none."""
+    return SudoFailed(
+        host,
+        _("sudo needs a password for {user}, and none was given", user=user),
+        hint=_("type sudo's password on a terminal, or set ${variable}", variable=SecretKind.SUDO.value),
     )
-    return SudoFailed(target.label, reason, hint=hint)
 
 
 def with_ssh_add(target: Target, hint: str) -> str:
@@ -501,6 +580,7 @@ def failed(host: str, result: Result, why: str = "") -> CommandFailed:
         ),
         exit_code=result.exit_code,
         stderr=result.error_text,
+        hint=WAIT_LONGER if result.exit_code == TIMED_OUT else None,
     )
 
 
@@ -509,8 +589,15 @@ def try_it(target: Target) -> str:
     return _("try `ssh {route} true`", route=route(target))
 
 
+def after_timeout(target: Target) -> str:
+    """Return the hint for a connection that timed out. `init` has no inventory, and needs the second way."""
+    return _("{command}; {advice}, or ConnectTimeout in ~/.ssh/config", command=try_it(target), advice=WAIT_LONGER)
+
+
 def route(target: Target) -> str:
     """Return the words after `ssh` that lead to a target."""
     jump = f"-J {target.gateway.user}@{target.gateway.address}:{target.gateway.port} " if target.gateway else ""
     port = f"-p {target.port} " if target.port != DEFAULT_PORT else ""
-    return f"{jump}{port}{target.user}@{target.address}"
+    key = f"-i {_typed(str(target.keys[0]))} " if target.must_load else ""
+    known = f"-o UserKnownHostsFile={_typed(_first_file(target))} " if target.own_known_hosts else ""
+    return f"{key}{known}{jump}{port}{target.user}@{target.address}"

@@ -17,7 +17,7 @@ import os
 import socket
 import threading
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -35,6 +35,7 @@ from fleetrecover.language import _, formatted
 from fleetrecover.remote import failures
 from fleetrecover.remote.config.settings import Target
 from fleetrecover.remote.credentials import Account, Credentials, Dialogue, SecretKind
+from fleetrecover.remote.reach import Reach, reached
 
 _CERTIFICATE = "-cert-v01@openssh.com"
 _LOCKED = _("it has a passphrase, and the agent does not hold it")
@@ -240,6 +241,7 @@ class Login:
     `tried` names the keys that were offered; `rsa_refused`: an RSA key was among them; `only_sha1` is how the server calls
     itself if it takes RSA keys with SHA-1 alone. `wants_password`: it has offered to take one. `again`: it hung up before
     it had judged a password, so a new connection may succeed. `cut_off`: it hung up on the keys.
+    `old_for_certificate`: it was offered an RSA certificate under a name that it cannot know.
     """
 
     def __init__(self, target: Target, keys: Keys, dialogue: Dialogue | None = None) -> None:
@@ -250,12 +252,25 @@ class Login:
         self.wants_password = False
         self.again = False
         self.cut_off = False
+        self.old_for_certificate = False
+        self._messages: list[str] = []
         self._target = target
         self._keys = keys
         self._dialogue = dialogue or Dialogue(Credentials(), None)
+        self._dialogue.banner = lambda: "\n".join(dict.fromkeys(self._messages))
+
+    @contextmanager
+    def _listening(self, transport: paramiko.Transport) -> Iterator[None]:
+        """Keep the banner that comes with a request. Paramiko forgets it at the next one, or when the server hangs up."""
+        try:
+            yield
+        finally:
+            if banner := getattr(transport.auth_handler, "banner", None):
+                self._messages.append(banner.decode("utf-8", "replace"))
 
     def authenticate(self, transport: paramiko.Transport) -> None:
         """Log in, or raise AuthenticationException."""
+        reached(self._target.label, Reach.SERVER)
         try:
             needed = None if self._target in self._keys.useless else self._offer_keys(transport)
             without_key = needed is None
@@ -285,7 +300,8 @@ class Login:
         for offer in self._offers(transport):
             self.tried.append(offer.name)
             try:
-                more: list[str] = transport.auth_publickey(self._target.user, offer.key)
+                with self._listening(transport):
+                    more: list[str] = transport.auth_publickey(self._target.user, offer.key)
             except paramiko.BadAuthenticationType as error:
                 self.why = _("the server accepts only {allowed_types}", allowed_types=", ".join(error.allowed_types))
                 return None
@@ -328,7 +344,8 @@ class Login:
     def _methods(self, transport: paramiko.Transport) -> list[str]:
         """Return the methods that the server offers, or none if it lets us in without any."""
         try:
-            return list(transport.auth_none(self._target.user))
+            with self._listening(transport):
+                return list(transport.auth_none(self._target.user))
         except paramiko.BadAuthenticationType as error:
             return list(error.allowed_types)
 
@@ -339,12 +356,13 @@ class Login:
         while self._dialogue.can_answer(self._target.account):
             questions: list[str] = []
             try:
-                if interactive:
-                    transport.auth_timeout = None  # it would count the time for typing; the link has its own
-                    more = transport.auth_interactive(self._target.user, partial(self._reply, transport, questions))
-                else:
-                    password = self._checked(transport, self._dialogue.secret(self._target.account))
-                    more = transport.auth_password(self._target.user, password, fallback=False)
+                with self._listening(transport):
+                    if interactive:
+                        transport.auth_timeout = None  # it would count the time for typing; the link has its own
+                        more = transport.auth_interactive(self._target.user, partial(self._reply, transport, questions))
+                    else:
+                        password = self._checked(transport, self._dialogue.secret(self._target.account))
+                        more = transport.auth_password(self._target.user, password, fallback=False)
             except paramiko.AuthenticationException:
                 if not transport.is_active():
                     raise
@@ -360,9 +378,10 @@ class Login:
         return None
 
     def _reply(
-        self, transport: paramiko.Transport, asked: list[str], _title: str, _text: str, fields: list[tuple[str, bool]]
+        self, transport: paramiko.Transport, asked: list[str], _title: str, message: str, fields: list[tuple[str, bool]]
     ) -> list[str]:
         """Answer the questions of keyboard-interactive, and add them to `asked`."""
+        self._messages.append(message)
         asked += [question for question, __ in fields]
         account = self._target.account
         return [self._checked(transport, self._dialogue.answer(account, text, echo=echo)) for text, echo in fields]
@@ -387,6 +406,8 @@ class Login:
         if "rsa" in offer.key.get_name():
             self.rsa_refused = True
             self.only_sha1 = failures.signs_with_sha1_only(transport)
+            if offer.key.get_name().endswith(_CERTIFICATE):
+                self.old_for_certificate = failures.is_openssh_before(transport, (7, 8))
 
 
 def _blob(key: AgentKey) -> bytes:

@@ -18,7 +18,6 @@ from fleetrecover.commands.login_shell import (
     engine_offer,
     is_root,
     not_enough,
-    sudo_asks,
     through_engine,
     without_root,
 )
@@ -33,9 +32,20 @@ Ask = Callable[[Host, Command, LoginShell], Result]
 
 
 class LoginShells:
-    """The shell for each host. `user_of` returns a host's login user. Thread-safe."""
+    """The shell for each host. `user_of` returns a host's login user. Thread-safe.
 
-    def __init__(self, fleet: Fleet, user_of: Callable[[Host], str], ask: Ask) -> None:
+    `has_password` says whether a prompt of a host's sudo could be answered.
+    """
+
+    def __init__(
+        self,
+        fleet: Fleet,
+        user_of: Callable[[Host], str],
+        ask: Ask,
+        *,
+        has_password: Callable[[Host], bool] = lambda __: False,
+    ) -> None:
+        self._has_password = has_password
         self._fleet = fleet
         self._user_of = user_of
         self._ask = ask
@@ -45,13 +55,13 @@ class LoginShells:
 
     @property
     def first(self) -> LoginShell:
-        """The shell for a host's first request."""
+        """The shell for a host's first request, if no password is at hand."""
         return SUDO if self._fleet.ssh.sudo else PLAIN
 
     def of(self, host: Host) -> LoginShell:
         """Return the host's shell, detecting it on first use. Raises the RemoteError of that probe."""
         if self._fleet.ssh.sudo:
-            return self._found.get(host.name, SUDO)
+            return SUDO_WITH_PASSWORD if self.use_sudo_password(host) else SUDO
         cli = self._fleet.root_engine(host)
         if cli is None or self._user_of(host) == "root":
             return self.first
@@ -66,15 +76,8 @@ class LoginShells:
             return shell
 
     def use_sudo_password(self, host: Host) -> bool:
-        """Switch a host whose `sudo -n` was refused to the sudo that asks, and return whether a password is what it lacks."""
-        probe = sudo_asks()
-        try:
-            asks = probe.parse(self._ask(host, probe.command, PLAIN))
-        except LoginFailed:  # no shell starts at all, which sudo's error already shows
-            return False
-        if asks:
-            self._found[host.name] = SUDO_WITH_PASSWORD
-        return asks
+        """Return whether to start the sudo that may ask. Some versions count a refused `sudo -n` as a failed login."""
+        return self._fleet.ssh.sudo and self._has_password(host)
 
     def _find(self, host: Host, cli: str) -> tuple[LoginShell, bool]:
         """Return the shell and whether to cache it. A container runtime that is down may come back."""

@@ -11,6 +11,7 @@ A master also exits if fleetrecover is killed, because a watchdog shell reads a 
 from __future__ import annotations
 
 import base64
+import logging
 import os
 import shlex
 import shutil
@@ -32,7 +33,7 @@ from fleetrecover.language import _
 from fleetrecover.model import Command, Fleet, Host, Result
 from fleetrecover.remote import failures, openssh_errors
 from fleetrecover.remote.askpass import Askpass, answering
-from fleetrecover.remote.bulk import BulkUnavailable, ProcessWire
+from fleetrecover.remote.bulk import CONNECTION_LOST, BulkUnavailable, ProcessWire, keepalive_option
 from fleetrecover.remote.carrier import Carrier
 from fleetrecover.remote.config.resolve import find_client
 from fleetrecover.remote.config.settings import Target, TargetResolver
@@ -40,9 +41,12 @@ from fleetrecover.remote.conversation import Conversation, ShellGone, no_start, 
 from fleetrecover.remote.credentials import Credentials, Dialogue
 from fleetrecover.remote.host_keys import HostKeys
 from fleetrecover.remote.known_hosts import HostKey
+from fleetrecover.remote.reach import Reach, Report, reached
 from fleetrecover.remote.sockets import ProxySocket
 from fleetrecover.remote.sudo import start_process
 
+_LOG = logging.getLogger(__name__)
+_LOG_SIZE = 1 << 16
 _AT_ONCE = 4
 """Sessions on one connection at most; sshd's own limit is 10 (MaxSessions)."""
 _LONGEST_SOCKET = 56
@@ -56,7 +60,7 @@ master=$!
 { read -r _ <&3; kill "$master"; } 2>/dev/null &
 watch=$!
 exec 3<&-
-wait "$master"
+wait "$master" 2>/dev/null
 code=$?
 kill "$watch" 2>/dev/null
 exit "$code"
@@ -148,8 +152,9 @@ class OpenSshTransport(Carrier):
         settings: TargetResolver | None = None,
         sleep: Callable[[float], None] = time.sleep,
         credentials: Credentials | None = None,
+        report: Report | None = None,
     ) -> None:
-        super().__init__(fleet, settings or TargetResolver(fleet), credentials)
+        super().__init__(fleet, settings or TargetResolver(fleet), credentials, report=report)
         self._host_keys = HostKeys(self._settings, self._credentials, lambda target: self._master(target).shown_key())
         self._client = self._settings.client or find_client()
         if not self._client:
@@ -190,7 +195,8 @@ class OpenSshTransport(Carrier):
                     commands=commands,
                     shell=shell,
                     user=target.user,
-                    start_limit=self._timeout + shell.patience,
+                    start_limit=target.session_timeout + shell.patience,
+                    stretch=target.stretch,
                     fresh=not wire.used,
                     keep=keep,
                     **streams,
@@ -230,7 +236,6 @@ class OpenSshTransport(Carrier):
                     gateway,
                     client=self._client,
                     config=self._settings.config,
-                    timeout=self._timeout,
                     credentials=self._credentials,
                     host_keys=self._host_keys,
                 )
@@ -242,7 +247,8 @@ class OpenSshTransport(Carrier):
         while True:
             socket = master.connected()
             argv = session_argv(self._client, master.target, socket, *shell.words)
-            limit = 2 * self._timeout + shell.patience
+            limit = master.target.session_timeout + shell.patience
+            reached(host.name, Reach.LOGIN)
             try:
                 return start_process(argv, shell, master.target, self._credentials, limit)
             except BulkUnavailable as error:
@@ -252,7 +258,7 @@ class OpenSshTransport(Carrier):
                     if pause is None and not master.in_use:
                         raise failures.no_command(master.target, _("too many open sessions")) from error
                     self._sleep(pause or limits.SESSION_PAUSES[-1])
-                elif error.status == 255 and again and not master.lives:
+                elif error.status == CONNECTION_LOST and again and not master.lives:
                     again = False  # it had died since the last batch; nothing was sent
                 else:
                     raise self._explain(host, master.target, error, commands, shell, limit) from error
@@ -270,13 +276,10 @@ class OpenSshTransport(Carrier):
         if error.status is None:
             if shell.by:
                 return slow_start(host.name, target.user, commands, limit, shell)
-            return Unreachable(
-                host.name,
-                _("the host stopped responding ({error}). Nothing was run", error=error),
-                hint=_("run it again"),
-            )
-        if error.status == 255 or error.status < 0:
-            return openssh_errors.explain(target, error.err, self._timeout)
+            return failures.slow_session(target, limit)
+        if error.status == CONNECTION_LOST or error.status < 0:
+            reason = _("the login worked, but the connection ended before a session opened. Nothing was run")
+            return failures.with_banner(Unreachable(host.name, reason, hint=failures.after_timeout(target)), error.out)
         said = error.err or error.out
         return no_start(host.name, target.user, error.status, said, shell)
 
@@ -300,7 +303,6 @@ class _Master:
         *,
         client: str,
         config: str | None,
-        timeout: float,
         credentials: Credentials,
         host_keys: HostKeys,
     ) -> None:
@@ -313,7 +315,7 @@ class _Master:
         self._gateway = gateway
         self._client = client
         self._config = config
-        self._timeout = timeout
+        self._timeout = target.connect_timeout
         self._opening = threading.Lock()
         self._process: subprocess.Popen[bytes] | None = None
         self._sessions = 0
@@ -351,7 +353,7 @@ class _Master:
                     return None
                 self._idle.remove(found)
             try:
-                found[1].greet(self._timeout)
+                found[1].greet(self.target.login_timeout)
             except BulkUnavailable:  # it had died since; nothing was sent
                 found[1].kill()
             else:
@@ -375,6 +377,7 @@ class _Master:
         with self._opening:
             if not self.lives:
                 self._end()
+                reached(self.target.label, Reach.NOTHING)
                 self._open()
             return self._socket
 
@@ -392,7 +395,6 @@ class _Master:
             self._gateway,
             client=self._client,
             config=self._config,
-            timeout=self._timeout,
             credentials=self._credentials,
             host_keys=self._host_keys,
         )
@@ -439,11 +441,13 @@ class _Master:
             raise Unreachable(self.target.label, _("the connection was closed"), hint=_("run it again"))
         self._proxy()  # before the dialogue, whose clock must not count the jump host's login
         with (
+            tempfile.TemporaryFile() as said,
             self._credentials.dialogue(batch_mode=self.target.batch_mode) as dialogue,
             answering(self.target, dialogue) as askpass,
-            tempfile.TemporaryFile() as said,
         ):
+            dialogue.banner = lambda: openssh_errors.banner_of(_end_of(said))
             first = [*options, *(["PubkeyAuthentication=no"] if self._without_keys else [])]
+            first += ["LogLevel=DEBUG1", keepalive_option(self.target)]  # that level shows how far it gets
             if askpass is not None:
                 # ssh's own timeout would count the time for typing a ProxyCommand's password.
                 first += [*_ASKING, *(["ConnectTimeout=0"] if self.target.proxy_command else [])]
@@ -460,7 +464,14 @@ class _Master:
                 raise InputError(
                     _("{argv} cannot be run: {reason}", argv=self._client, reason=error.strerror)
                 ) from error
-            self._await(self._process, said, dialogue, askpass)
+            try:
+                self._await(self._process, said, dialogue, askpass)
+            except RemoteError as error:
+                raise failures.with_banner(error, dialogue.banner()) from error
+            finally:
+                log = _end_of(said)
+                reached(self.target.label, openssh_errors.reach_of(log))
+                _LOG.debug("%s: %s", self.target.label, log)
 
     def _await(
         self, process: subprocess.Popen[bytes], said: IO[bytes], dialogue: Dialogue, askpass: Askpass | None
@@ -474,11 +485,11 @@ class _Master:
                 raise failures.no_password(self.target, self._credentials, expired=dialogue.password_expired)
             if process.poll() is not None:
                 self._end()
-                size = os.fstat(said.fileno()).st_size
-                text = os.pread(said.fileno(), 1 << 16, max(0, size - (1 << 16))).decode("utf-8", "replace")
-                raise self._explain(text, dialogue)
-            if dialogue.elapsed > 2 * self._timeout:
+                raise self._explain(openssh_errors.without_debug(_end_of(said)), dialogue)
+            if dialogue.elapsed > self._timeout + self.target.login_timeout:
                 self._end()
+                if openssh_errors.reach_of(_end_of(said)) is Reach.SERVER:
+                    raise failures.slow_login(self.target)
                 raise failures.silent(self.target, self._timeout)
             time.sleep(limits.MASTER_POLL)
         dialogue.accepted()
@@ -492,7 +503,7 @@ class _Master:
             dialogue.refused()
         elif dialogue.longest_wait > limits.LISTEN:  # LoginGraceTime has ended meanwhile
             dialogue.withdrawn()
-            return _Repeat(error)
+            return _Repeat(failures.with_banner(error, dialogue.banner()))
         if not isinstance(error, LoginFailed):
             return error
         if self._credentials.was_refused(account) or openssh_errors.offers_password(said):
@@ -551,6 +562,14 @@ class _Master:
                     os.killpg(process.pid, 9)
                 process.wait()
         self._socket.unlink(missing_ok=True)
+
+
+def _end_of(log: IO[bytes]) -> str:
+    """Return the end of ssh's stderr. It does not seek, because ssh writes at the same place of the same open file."""
+    if log.closed:
+        return ""
+    size = os.fstat(log.fileno()).st_size
+    return os.pread(log.fileno(), _LOG_SIZE, max(0, size - _LOG_SIZE)).decode("utf-8", "replace")
 
 
 def socket_directory() -> Path:

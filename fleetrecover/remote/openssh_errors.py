@@ -8,6 +8,7 @@ from fleetrecover.errors import HostKeyProblem, LoginFailed, RemoteError, Unreac
 from fleetrecover.language import _, joined
 from fleetrecover.remote import failures
 from fleetrecover.remote.config.settings import Target
+from fleetrecover.remote.reach import Reach
 
 _NO_MATCH = re.compile(r"no matching (?P<what>[a-z ]+?) found\. Their offer: (?P<offer>\S+)", re.IGNORECASE)
 _CAUSES = {
@@ -36,6 +37,26 @@ _SESSION = re.compile(r"Session open refused|session request failed", re.IGNOREC
 def is_refused_session(said: str) -> bool:
     """Whether the connection is up but the server refused a session (MaxSessions)."""
     return _SESSION.search(said) is not None
+
+
+def reach_of(log: str) -> Reach:
+    """Return how far a connection got before the login, from ssh's log at the level DEBUG1."""
+    if re.search(r"Remote protocol version|exchange_identification: banner line", log):
+        return Reach.SERVER
+    if re.search(r"debug1: Connection established|Connection refused", log):
+        return Reach.PORT
+    return Reach.NOTHING
+
+
+def without_debug(log: str) -> str:
+    """Return what ssh would have printed at its usual level."""
+    return re.sub(r"(?m)^debug\d: [^\r]*\r\n", "", log)
+
+
+def banner_of(log: str) -> str:
+    """Return the server's messages in ssh's stderr. ssh ends its own lines with a carriage return."""
+    __, __, during_login = log.partition("SSH2_MSG_SERVICE_ACCEPT received")
+    return "\n".join(line for line in without_debug(during_login).split("\n") if not line.endswith("\r"))
 
 
 def is_host_key(said: str) -> bool:
@@ -89,7 +110,7 @@ def explain(target: Target, said: str, timeout: float) -> RemoteError:
             port=target.port,
             reason=_why(said, timeout) or _("ssh reports: {shown}", shown=shown),
         ),
-        hint=failures.try_it(target),
+        hint=failures.after_timeout(target) if "timed out" in said else failures.try_it(target),
     )
 
 

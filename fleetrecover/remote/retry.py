@@ -17,6 +17,7 @@ from fleetrecover._compat import old_arguments
 from fleetrecover.commands.etcdctl import NOT_IN_SYNC, PASSING
 from fleetrecover.errors import CommandFailed, OutcomeUnknown, RemoteError, SudoHangs, TooMuch, Unreachable
 from fleetrecover.language import _, formatted
+from fleetrecover.model import WAIT_LONGER
 
 T = TypeVar("T")
 Sleep = Callable[[float], None]
@@ -63,6 +64,10 @@ class Policy:
         """Return the same policy with another sleep, and another clock."""
         return replace(self, sleep=sleep, clock=clock or self.clock)
 
+    def stretched(self, factor: float) -> Policy:
+        """Return the same policy for nodes that are `factor` times as slow."""
+        return replace(self, tries=self.tries.stretched(factor))
+
     def _wait(self) -> Any:
         first, longest = self.tries.first, self.tries.longest
         if first == longest:
@@ -101,7 +106,7 @@ LOOK_POLICY = Policy(
 """For a survey: retry a connection lost midway. An unreachable node is reported, not retried."""
 
 RECONNECT_POLICY = Policy(_lost, limits.RECONNECT)
-"""After an unknown outcome: wait for the node to respond, so that its state can be probed."""
+"""During a run: wait for a node that was lost, so that its state can be probed."""
 
 
 def refusal(*texts: str) -> Callable[[BaseException], bool]:
@@ -173,7 +178,8 @@ def wait_until(
                 hint=_(
                     "check the node's etcd log{logs}, then run the same command again",
                     logs=formatted(" (`{}`)", logs) if logs else "",
-                ),
+                )
+                + formatted("; {}", WAIT_LONGER),
             )
         if on_poll is not None:
             on_poll(seen)

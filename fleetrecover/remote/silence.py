@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from fleetrecover import limits
 from fleetrecover.errors import Unreachable
 from fleetrecover.model import Host
+from fleetrecover.remote.reach import NotReady
 
 
 @dataclass(frozen=True)
@@ -43,7 +44,7 @@ class SilentHosts:
             yield
         except Unreachable as error:
             # An attempt that fails at once is cheap to repeat.
-            if self._clock() - begun >= limits.SILENT_PAUSE:
+            if self._clock() - begun >= limits.SILENT_PAUSE and not isinstance(error, NotReady):
                 self._watch(host, error)
             raise
 

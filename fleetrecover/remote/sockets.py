@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ipaddress
 import os
 import signal
 import socket
@@ -37,11 +36,6 @@ class QuickSocket(socket.socket):
         self.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if hasattr(socket, "TCP_USER_TIMEOUT"):  # Linux only; elsewhere SSH's keepalives find a dead peer
             self.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, int(1000 * limits.DEAD_PEER))
-
-    @property
-    def is_tunnel(self) -> bool:
-        """Whether it ends on this machine. A forwarded port accepts a connection even if the host behind it is off."""
-        return ipaddress.ip_address(self.getsockname()[0]).is_loopback
 
     def recv(self, *args: Any) -> bytes:
         """Receive, and acknowledge at once."""

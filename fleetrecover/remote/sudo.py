@@ -2,28 +2,35 @@
 
 The password is written to sudo's standard input only after its prompt has been seen, and the script only after the shell
 has said that it runs. So the password never reaches a shell, and no line of a script is taken for another attempt.
+
+PAM counts a prompt that meets the end of its input as a failed login. So a retry is typed at the next prompt of the same sudo,
+and a sudo for which there is no password is killed.
 """
 
 from __future__ import annotations
 
+import logging
 import os
+import subprocess
 import time
 from collections.abc import Callable
 from typing import Protocol, TypeVar
 
 from fleetrecover import bounds, limits
-from fleetrecover.commands.login_shell import SUDO_PROMPT, SUDO_READY, SUDO_WITH_PASSWORD, LoginShell
-from fleetrecover.errors import SudoFailed, Unreachable
-from fleetrecover.language import _
+from fleetrecover.commands.login_shell import SUDO_PID, SUDO_PROMPT, SUDO_READY, SUDO_WITH_PASSWORD, LoginShell
+from fleetrecover.errors import Unreachable
+from fleetrecover.language import _, joined
+from fleetrecover.model import WAIT_LONGER
 from fleetrecover.remote import failures
-from fleetrecover.remote.bulk import BulkUnavailable, ProcessWire
+from fleetrecover.remote.bulk import CONNECTION_LOST, BulkUnavailable, ProcessWire
 from fleetrecover.remote.config.settings import Target
-from fleetrecover.remote.conversation import Wire
+from fleetrecover.remote.conversation import Wire, sudo_failed
 from fleetrecover.remote.credentials import Credentials, Dialogue
 
+_LOG = logging.getLogger(__name__)
 _SHOWN = 1000
 _WRONG = (b"incorrect password", b"Authentication failed", b"incorrect authentication")
-"""What sudo and sudo-rs print if they allow only one attempt, and so do not ask again."""
+"""What sudo and sudo-rs print after the last attempt that they allow."""
 
 
 class _Session(Wire, Protocol):
@@ -40,74 +47,128 @@ def start_process(
     """Run an ssh(1) that starts `shell`, and return it when the shell waits for a script. Raises like `start_with_password`."""
     if shell != SUDO_WITH_PASSWORD:
         return ProcessWire(argv, timeout)
-    return start_with_password(lambda: ProcessWire(argv, timeout, greet=False), target, credentials, timeout)
+
+    def run(line: str) -> None:
+        ssh = argv[: -len(shell.words)]
+        quiet = subprocess.DEVNULL
+        subprocess.run([*ssh, line], stdin=quiet, stdout=quiet, stderr=quiet, timeout=timeout, check=True)
+
+    return start_with_password(lambda: ProcessWire(argv, timeout, greet=False), target, credentials, timeout, run=run)
 
 
-def start_with_password(start: Callable[[], _S], target: Target, credentials: Credentials, timeout: float) -> _S:
+def start_with_password(
+    start: Callable[[], _S],
+    target: Target,
+    credentials: Credentials,
+    timeout: float,
+    *,
+    run: Callable[[str], None] = lambda __: None,
+) -> _S:
     """Return a session whose root shell waits for a script. `start` starts `SUDO_WITH_PASSWORD` in a new session.
 
-    Raises SudoFailed, or BulkUnavailable if the session ended before sudo asked. In both cases nothing was run.
+    `run` runs a command line as the login user, in another session. Raises a RemoteError, or BulkUnavailable if sudo
+    neither asked nor started the shell. In both cases nothing was run.
     """
     with credentials.dialogue(batch_mode=target.batch_mode) as dialogue:
-        # The password is obtained first, because PAM counts a prompt that is left unanswered as a failure.
-        while (password := dialogue.secret(target.sudo_account)) is not None:
+        while True:
+            session = start()
+            sudo = _Sudo(session, timeout)
             try:
-                session = start()
-            except BaseException:
-                dialogue.withdrawn()
-                raise
-            try:
-                if _authenticate(session, password, dialogue, target, timeout):
+                if _authenticate(sudo, dialogue, target):
                     return session
             except BaseException:
-                session.kill()
+                sudo.end(run)
                 raise
-            session.kill()
-    raise failures.no_sudo_password(target, credentials)
+            may_start_again = session.closed and dialogue.can_answer(target.sudo_account)
+            sudo.end(run)
+            if not may_start_again:
+                raise failures.no_sudo_password(target, credentials)
 
 
-def _authenticate(session: Wire, password: str, dialogue: Dialogue, target: Target, timeout: float) -> bool:
-    """Answer sudo's prompt once. Return whether the shell runs, or False if the password was refused."""
-    heard, sent = {1: b"", 2: b""}, False
-    until = time.monotonic() + timeout
-    while time.monotonic() < until and max(map(len, heard.values())) <= bounds.NOISE:
-        for stream, data in session.read():
-            heard[stream] += data
-        if SUDO_READY in heard[1]:
-            if sent:
-                dialogue.accepted()
-            else:
-                dialogue.withdrawn()
-            return True
-        if SUDO_PROMPT in heard[2]:
-            if sent:
-                return False
-            session.write(os.fsencode(password) + b"\n")
-            heard[2], sent, until = b"", True, time.monotonic() + timeout
-        elif session.closed:
-            break
-        else:
-            session.wait(limits.WAKE, to_write=False)
-    said = heard[2][-_SHOWN:].decode("utf-8", "replace").strip()
-    status = session.status() if session.closed else None
-    if not sent:
-        dialogue.withdrawn()
-        raise BulkUnavailable(said or _("sudo did not ask for the password"), status=status, err=said)
+class _Sudo:
+    """A running sudo, and its output since the last password."""
+
+    def __init__(self, session: _Session, timeout: float) -> None:
+        self.session = session
+        self._timeout = timeout
+        self._heard = {1: b"", 2: b""}
+        self._pid = 0
+
+    @property
+    def is_ready(self) -> bool:
+        return SUDO_READY in self._heard[1]
+
+    @property
+    def asks(self) -> bool:
+        return SUDO_PROMPT in self._heard[2] and not self.session.closed
+
+    @property
+    def has_given_up(self) -> bool:
+        return any(sign in self._heard[2] for sign in _WRONG)
+
+    @property
+    def said(self) -> str:
+        text = SUDO_PID.sub(b"", self._heard[1]) + self._heard[2].replace(SUDO_PROMPT, b"")
+        return text[-_SHOWN:].decode("utf-8", "replace").strip()
+
+    def listen(self) -> None:
+        """Read until sudo asks, starts the shell, exits or times out."""
+        until = time.monotonic() + self._timeout
+        while time.monotonic() < until and max(map(len, self._heard.values())) <= bounds.NOISE:
+            received = list(self.session.read())
+            for stream, data in received:
+                self._heard[stream] += data
+            if received:
+                continue
+            if self.is_ready or self.asks or self.session.closed:
+                break
+            self.session.wait(limits.WAKE, to_write=False)
+        if found := SUDO_PID.search(self._heard[1]):
+            self._pid = int(found[1])
+
+    def answer(self, password: str) -> None:
+        self._heard = {1: b"", 2: b""}
+        self.session.write(os.fsencode(password) + b"\n")
+        self.listen()
+
+    def end(self, run: Callable[[str], None]) -> None:
+        """End the session. See test_a_prompt_of_sudo_that_gets_no_password_costs_no_failure."""
+        if self.asks and self._pid:
+            try:
+                run(f"kill -9 {self._pid}")
+            except (OSError, subprocess.SubprocessError) as error:
+                _LOG.debug("sudo could not be killed at its prompt: %s", error)
+        self.session.kill()
+
+
+def _authenticate(sudo: _Sudo, dialogue: Dialogue, target: Target) -> bool:
+    """Answer sudo's prompts. Return whether the shell runs, or False if sudo got no password that it accepts."""
+    sudo.listen()
+    # After an expired password, the prompts are those for changing it.
+    while sudo.asks and not failures.is_expired(sudo.said):
+        password = dialogue.secret(target.sudo_account)
+        sudo.listen()  # it may have stopped waiting for the operator
+        if password is None or not sudo.asks:
+            dialogue.withdrawn()
+            return False
+        sudo.answer(password)
+    if sudo.is_ready:
+        dialogue.accepted()
+        return True
+    if failures.is_expired(sudo.said):
+        dialogue.accepted()
+        raise failures.expired_password(target.label, target.user, sudo.said)
+    status = sudo.session.status() if sudo.session.closed else None
+    if dialogue.pending is None:
+        if status is None and sudo.session.closed:
+            status = CONNECTION_LOST
+        raise BulkUnavailable(sudo.said or _("sudo did not start the shell"), status=status, err=sudo.said)
     if status is None:
-        raise Unreachable(
-            target.label,
-            _("sudo did not respond to the password. Nothing was run"),
-            hint=_("log in and try `time sudo true`. sudo may be waiting for DNS or LDAP"),
-        )
-    if any(sign in heard[2] for sign in _WRONG):
+        hint = _("log in and try `time sudo true`. sudo may be waiting for DNS or LDAP")
+        reason = _("sudo did not respond to the password. Nothing was run")
+        raise Unreachable(target.label, reason, hint=joined("; ", [hint, WAIT_LONGER]))
+    if sudo.has_given_up:
+        dialogue.refused()
         return False
     dialogue.accepted()  # sudo checks the password before its rules
-    raise SudoFailed(
-        target.label,
-        _("sudo does not let {user} run `sh`: {details}", user=target.user, details=said or _("no error output")),
-        hint=_(
-            "allow it on the node with `visudo -f /etc/sudoers.d/fleetrecover`: `{user} ALL=(root) ALL`. Or log in as "
-            "root and set sudo = false",
-            user=target.user,
-        ),
-    )
+    raise sudo_failed(target.label, target.user, sudo.said)

@@ -25,6 +25,7 @@ COLOURS = {
 }
 UNREACHABLE = {
     "unreachable": _("unreachable"),
+    "not-ready": _("up, but no session"),
     "host-key": _("host key not trusted"),
     "login": _("login refused"),
     "sudo": _("sudo refused"),

@@ -54,9 +54,10 @@ def await_servers(
 ) -> bool:
     """Wait until the k3s or RKE2 servers with a healthy etcd are ready, about half a minute later. Return whether all are."""
     waiting = {node.name: probe for node in survey.healthy if (probe := _server_probe(survey, node, "k3s", "rke2"))}
-    deadline, text = clock() + limits.SERVER, _("waiting for the API server")
+    limit = limits.SERVER * survey.fleet.ssh.stretch
+    deadline, text = clock() + limit, _("waiting for the API server")
     reports = isinstance(transport, ReportingTransport)
-    with transport.pausing(list(waiting), text, limits.SERVER) if reports else nullcontext():  # type: ignore[attr-defined]
+    with transport.pausing(list(waiting), text, limit) if reports else nullcontext():  # type: ignore[attr-defined]
         while waiting and clock() < deadline:
             hosts = [survey.fleet.host(name) for name in waiting]
             for name, found in look_at(

@@ -18,8 +18,8 @@ from fleetrecover.etcd.salvage import Salvaged
 from fleetrecover.etcd.wal import Bookmark
 from fleetrecover.facts import UNREAD, NodeFacts, Problem, Survey
 from fleetrecover.language import _, ngettext
-from fleetrecover.model import Command, Host, Result, Transport
-from fleetrecover.remote import LOOK_POLICY
+from fleetrecover.model import WAIT_LONGER, Command, Host, Result, Transport
+from fleetrecover.remote import LOOK_POLICY, Policy
 from fleetrecover.util.parsing import understood
 
 T = TypeVar("T")
@@ -33,6 +33,7 @@ class NodeReader:
     - `asked` has every command that was sent, in order.
     - `since` is the Unix time at which the first results in `ahead` were requested.
     - `steady` has the results of the STEADY probes.
+    - `policy` says how long a lost node is waited for.
     """
 
     host: Host
@@ -41,6 +42,7 @@ class NodeReader:
     asked: dict[Command, None] = field(default_factory=dict, compare=False)
     since: float | None = field(default=None, compare=False)
     steady: dict[Command, Result] = field(default_factory=dict, compare=False)
+    policy: Policy | None = field(default=None, compare=False, kw_only=True)
 
     def batch(self, wanted: Sequence[Probe[Any]]) -> list[Result]:
         """Return the probes' results, fetching the missing ones in one batch. Reads are safe to repeat."""
@@ -65,7 +67,7 @@ class NodeReader:
 
     def _ask(self, commands: Sequence[Command]) -> None:
         self.asked.update(dict.fromkeys(commands))
-        results = LOOK_POLICY.run(lambda: self.transport.batch(self.host, commands))
+        results = (self.policy or LOOK_POLICY).run(lambda: self.transport.batch(self.host, commands))
         found = run(commands, results)
         self.ahead.update(found)
         self.steady.update({command: result for command, result in found.items() if command.name in STEADY})
@@ -85,10 +87,10 @@ class NodeReader:
                 # Never quote truncated output: it is data, not an error, and may hold a container's environment.
                 cut = result.exit_code == TIMED_OUT or result.exit_code > SIGNALLED
                 said = result.error_text or ("" if cut or probe.command.name in DATA else result.text.strip())
-                raise FormatError(
-                    _("exit code {exit_code}: {details}", exit_code=result.exit_code, details=_end_of(said)),
-                    source=probe.command.name,
-                )
+                reason = _("exit code {exit_code}: {details}", exit_code=result.exit_code, details=_end_of(said))
+                if result.exit_code == TIMED_OUT:
+                    reason += _(" (timed out; {advice})", advice=WAIT_LONGER)
+                raise FormatError(reason, source=probe.command.name)
             return probe.parse(result)
         except FormatError as error:
             raise OddAnswer.of(self.host.name, error, probe.command.name) from error
@@ -147,6 +149,7 @@ class ReadCache:
     responded: set[str] = field(default_factory=set, kw_only=True)  # hosts whose etcd has responded so far
     checked: dict[Hashable, str] = field(default_factory=dict, kw_only=True)  # results of full database checks
     paired: dict[Hashable, tuple[Salvaged | None, tuple[str, ...]]] = field(default_factory=dict, kw_only=True)
+    awaited: dict[str, Policy] = field(default_factory=dict, kw_only=True)  # hosts that a survey waits for if lost
     _marks: dict[str, Bookmark] = field(default_factory=dict, kw_only=True)
     _by_the_way: dict[str, dict[Command, Result]] = field(default_factory=dict)
     _steady: dict[str, tuple[dict[Command, Result], float]] = field(default_factory=dict)
@@ -193,9 +196,10 @@ class ReadCache:
         with self._lock:
             results, since = self._given.pop(host.name, ({}, 0.0))
             lasting = self._lasting.pop(host.name, {})
+        policy = self.awaited.get(host.name)
         if time.time() - since > limits.FRESH:
-            return NodeReader(host, transport, lasting)
-        return NodeReader(host, transport, dict(results), dict.fromkeys(results), since)
+            return NodeReader(host, transport, lasting, policy=policy)
+        return NodeReader(host, transport, dict(results), dict.fromkeys(results), since, policy=policy)
 
     def note(self, reader: NodeReader, *, logs: bool) -> None:
         """Record the commands that a survey sent to a node, except CONTENTS, which are read only after a change."""

@@ -184,7 +184,7 @@ def test_why_not_is_told_by_the_nodes_own_answers(login: str) -> None:
 
 def test_the_shells_that_were_there_before() -> None:
     assert (" ".join(PLAIN.words), PLAIN.sudo, PLAIN.engine) == ("sh", False, "")
-    assert (" ".join(SUDO.words), SUDO.sudo, SUDO.engine) == ("sudo -n sh", True, "")
+    assert (" ".join(SUDO.words), SUDO.sudo, SUDO.engine) == ("env LC_ALL=C sudo -n sh", True, "")
 
 
 def test_what_lends_us_its_rights_is_never_an_etcd() -> None:

@@ -36,6 +36,7 @@ from fleetrecover.remote.carrier import Carrier
 from fleetrecover.remote.config.resolve import find_client
 from fleetrecover.remote.config.settings import TargetResolver
 from fleetrecover.remote.openssh import OpenSshTransport
+from fleetrecover.remote.reach import NotReady
 from fleetrecover.survey.collect import take_survey
 from tests.remote.sshd import NO_SHELL_USER, PLAIN_USER, SUDO_USER, Sshd, free_port, make_key, public
 from tests.remote.test_script import running
@@ -344,7 +345,7 @@ def test_a_user_without_a_shell(sshd: Sshd) -> None:
 def test_sudo_that_is_refused(sshd: Sshd) -> None:
     error = refusal(sshd.fleet(user=PLAIN_USER, sudo=True), SudoFailed)
     assert PLAIN_USER in error.message
-    assert f"{PLAIN_USER} ALL=(root) NOPASSWD: ALL" in str(error.hint)
+    assert "type sudo's password on a terminal" in str(error.hint)
 
 
 @lab
@@ -431,7 +432,7 @@ def test_a_server_that_hangs_up(greeting: bytes) -> None:
                 sock.sendall(greeting)
 
         threading.Thread(target=accept, daemon=True).start()
-        refusal(nowhere(server.getsockname()[1], timeout=5), Unreachable)
+        refusal(nowhere(server.getsockname()[1], timeout=5), NotReady if greeting else Unreachable)
 
 
 @lab

@@ -170,7 +170,7 @@ def test_what_we_cannot_do_is_refused_by_name(words: str) -> None:
 def test_a_token_of_pkcs11_is_said_where_no_key_was_accepted() -> None:
     failures.refuse_beyond_us(target(beyond_us=("PKCS11Provider /lib/p.so",)))
     error = failures.login_failed(target(beyond_us=("PKCS11Provider /lib/p.so",)), [])
-    assert "`ssh-add -s`" in str(error.hint)
+    assert "`ssh-add -s /lib/p.so`" in str(error.hint)
 
 
 def test_a_proxy_command_is_named_with_what_it_said() -> None:

@@ -17,6 +17,7 @@ from fleetrecover.remote.bulk import SMALL
 from fleetrecover.remote.config.settings import TargetResolver
 from fleetrecover.remote.credentials import Credentials
 from fleetrecover.remote.openssh import OpenSshTransport
+from fleetrecover.remote.reach import NotReady
 from tests.remote.sshd import PAM, PASSWORD_USER, SUDO_USER, make_key, public, shadow
 
 pytestmark = pytest.mark.lab
@@ -31,6 +32,7 @@ METHODS = {
     "password": ("PasswordAuthentication yes",),
     "interactive": ("UsePAM yes", "KbdInteractiveAuthentication yes"),
 }
+NOT_INTERACTIVE = "KbdInteractiveAuthentication no"
 BY_PASSWORD = (*METHODS["password"], "PubkeyAuthentication no")
 
 
@@ -173,13 +175,44 @@ def test_a_server_that_requires_a_key_and_a_password_gets_both(connect, make_ssh
         assert users(hosts, transport) == [PASSWORD_USER]
 
 
-def test_an_expired_password_is_not_changed(connect, make_sshd):
+@pytest.mark.parametrize("method", METHODS)
+def test_an_expired_password_is_not_changed(connect, make_sshd, method):
     expired = {"/etc/shadow": shadow({PASSWORD_USER: RIGHT}, changed=0)}
-    server, operator = make_sshd(*METHODS["interactive"], password=RIGHT, mounts=expired), Operator(RIGHT, RIGHT, RIGHT)
-    with connect([server], operator) as (hosts, transport):
+    server = make_sshd("UsePAM yes", *METHODS[method], NOT_INTERACTIVE, password=RIGHT, mounts=expired)
+    operator = Operator(RIGHT, RIGHT, RIGHT)
+    with connect([server], operator, sudo=True) as (hosts, transport):
         [error] = users(hosts, transport)
-    assert "has expired" in error.message
+    assert isinstance(error, LoginFailed)
+    assert re.match(r"the password of \S+ has expired", error.reason)
     assert len(operator.questions) == 1
+
+
+@pytest.mark.parametrize("method", [*METHODS, "key"])
+def test_a_booting_host_is_quoted_and_later_takes_the_same_password(connect, make_sshd, tmp_path, method):
+    nologin = tmp_path / "nologin"
+    nologin.write_text("System is booting up.\n")
+    mounts = {"/etc/pam.d/sshd": f"account required pam_nologin.so file={nologin}\n{PAM}"}
+    server = make_sshd("UsePAM yes", *METHODS.get(method, ()), NOT_INTERACTIVE, password=RIGHT, mounts=mounts)
+    operator, key = Operator(RIGHT), server.login_key if method == "key" else None
+    with connect([server], operator, key=key) as (hosts, transport):
+        [error] = users(hosts, transport)
+        assert isinstance(error, NotReady), error
+        assert 'The server says: "System is booting up."' in error.message
+        nologin.unlink()
+        assert users(hosts, transport) == [PASSWORD_USER]
+    assert len(operator.questions) == int(key is None)
+
+
+def test_commands_that_run_at_once_share_one_login(connect, make_sshd):
+    server = make_sshd(*BY_PASSWORD, password=RIGHT)
+    fifo = server.open_directory / "fifo"
+    os.mkfifo(fifo)
+    fifo.chmod(0o666)
+    with connect([server], Operator(RIGHT)) as ([host], transport):
+        users([host], transport)
+        __, read = transport.relay(host, Command("write", f"echo met >{fifo}"), host, Command("read", f"cat {fifo} -"))
+    assert read.text == "met\n"
+    assert (server.directory / "log").read_text().count("Accepted ") == 1
 
 
 # --- jump hosts
@@ -198,8 +231,8 @@ def test_a_jump_host_is_given_its_own_password(connect, make_sshd, tmp_path, way
     operator = Operator(jump_password, RIGHT)
     with connect(servers, operator, known=[jump, *servers], **route) as (hosts, transport):
         assert users(hosts, transport) == [PASSWORD_USER] * 2
-    assert len(operator.questions) == len({jump_password, RIGHT})
-    assert (failures(jump), failures(*servers)) == (0, int(jump_password != RIGHT))
+    assert len(operator.questions) == 2
+    assert failures(jump, *servers) == 0
 
 
 def test_a_script_gives_the_jump_hosts_password_apart(connect, make_sshd, tmp_path):
@@ -295,7 +328,53 @@ def test_a_wrong_sudo_password_is_not_followed_by_lines_of_the_script(connect, m
     with connect([server], environment=environment, sudo=True, key=server.login_key) as (hosts, transport):
         errors = users(hosts, transport) + users(hosts, transport)
     assert all(isinstance(error, SudoFailed) and "refused the password" in error.message for error in errors)
-    assert 1 <= refused() <= min(tries, 2)  # some versions of PAM count the prompt that follows, which gets no answer
+    assert refused() == 1
+
+
+@pytest.fixture
+def locking_sudo(make_sshd, tmp_path):
+    """A server whose sudo locks the account at the third failure and, like 1.9.9, counts `sudo -n`; and its count."""
+    faillock = f"pam_faillock.so deny=3 nodelay dir={tmp_path}"
+    rules = f"auth requisite {faillock} preauth\nauth sufficient pam_unix.so nodelay\nauth [default=die] {faillock} authfail\n"
+    mounts = {"/etc/pam.d/sudo": rules + PAM.partition("\n")[2]}
+    sudoers = f"Defaults noninteractive_auth, timestamp_timeout=0\n{PASSWORD_USER} ALL=(root) ALL"
+    tally, record_size = tmp_path / PASSWORD_USER, 64
+    tally.touch()
+    return make_sshd(password=RIGHT, mounts=mounts, sudoers=sudoers), lambda: tally.stat().st_size // record_size
+
+
+def test_two_typos_cost_two_failures_and_the_right_password_gets_in(connect, locking_sudo):
+    (server, counted), counts = locking_sudo, []
+    operator = Operator(WRONG, OTHER, RIGHT, before=lambda: counts.append(counted()))
+    with connect([server], operator, sudo=True, key=server.login_key) as (hosts, transport):
+        assert users(hosts, transport) == ["root"]
+    assert counts == [0, 1, 2]
+
+
+def test_a_prompt_of_sudo_that_gets_no_password_costs_no_failure(connect, locking_sudo):
+    server, counted = locking_sudo
+    with connect([server], Operator(), sudo=True, key=server.login_key) as (hosts, transport):
+        [error] = users(hosts, transport)
+    assert "none was given" in error.message
+    assert counted() == 0
+
+
+def test_without_any_password_sudo_is_tried_once(connect, locking_sudo):
+    server, counted = locking_sudo
+    with connect([server], sudo=True, key=server.login_key) as (hosts, transport):
+        errors = users(hosts, transport) + users(hosts, transport)
+    assert {error.hint for error in errors} == {
+        "type sudo's password on a terminal, or set $FLEETRECOVER_SUDO_PASSWORD"
+    }
+    assert counted() == 1
+
+
+def test_a_locked_account_is_named_as_a_cause(connect, locking_sudo):
+    server, _ = locking_sudo
+    for operator in (Operator(WRONG, OTHER, "third"), Operator(RIGHT)):
+        with connect([server], operator, sudo=True, key=server.login_key) as (hosts, transport):
+            [error] = users(hosts, transport)
+        assert "may be locked" in error.hint
 
 
 def test_a_sudo_without_a_password_gets_none(connect, make_sshd):
@@ -355,10 +434,10 @@ def test_a_rejected_or_changed_host_key_gets_no_password(connect, make_sshd, tmp
 
 def test_hosts_behind_an_unknown_jump_host_are_asked_about_after_it(connect, make_sshd):
     jump, *servers = (make_sshd(*BY_PASSWORD, password=RIGHT) for _ in range(3))
-    operator, gateway = Operator("yes", RIGHT, "yes"), f"{PASSWORD_USER}@127.0.0.1:{jump.port}"
+    operator, gateway = Operator("yes", RIGHT, "yes", RIGHT), f"{PASSWORD_USER}@127.0.0.1:{jump.port}"
     with connect(servers, operator, known=[], gateway=gateway) as (hosts, transport):
         assert users(hosts, transport) == [PASSWORD_USER] * 2
-    assert [question.count("SHA256:") for question in operator.questions] == [1, 0, 2]
+    assert [question.count("SHA256:") for question in operator.questions] == [1, 0, 2, 0]
 
 
 def test_an_accepted_key_counts_where_known_hosts_keeps_nothing(connect, make_sshd):

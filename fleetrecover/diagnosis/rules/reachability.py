@@ -26,6 +26,9 @@ from fleetrecover.facts import NodeFacts, Problem, Survey
 from fleetrecover.language import N_, _, formatted, joined, ngettext
 from fleetrecover.runtime import runtime_of
 
+_NOT_ABOUT_LOGIN = ("not-ready", "unknown")
+"""Kinds of problems of a host that has answered, and has not refused our login."""
+
 UNACCOUNTED = FindingType("unaccounted", Severity.ERROR, "{problem}")
 """A voter may still be running where we cannot see it. Its text is assembled from the causes."""
 
@@ -63,8 +66,8 @@ def unaccounted_finding(
         )
     elif len(hosts) == len(labels) and all(map(_denies_access, hosts)):
         what = ngettext(
-            "{names} responds to SSH but could not be checked, and its etcd may still be running",
-            "{names} respond to SSH but could not be checked, and their etcd may still be running",
+            "{names} responds but could not be checked, and its etcd may still be running",
+            "{names} respond but could not be checked, and their etcd may still be running",
             len(labels),
             names=names,
         )
@@ -348,7 +351,7 @@ def _restore_access(survey: Survey, node: NodeFacts) -> str:
     remedy = problem.kind, problem.hint
     alike = [each.name for each in survey.nodes if each.problem and (each.problem.kind, each.problem.hint) == remedy]
     hosts, hint = ", ".join(alike) or node.name, problem.hint or _("see `fleetrecover survey`")
-    if problem.kind == MissingProgram.kind:
+    if problem.kind in (MissingProgram.kind, *_NOT_ABOUT_LOGIN):
         return formatted("{}: {}", hosts, hint)
     return ngettext(
         "{node} is powered on, but the login failed: {hint}",
@@ -436,6 +439,10 @@ def refuse_living_dead(survey: Survey, wish: RecoverOptions) -> None:
 def _signs_of_life(survey: Survey, node: NodeFacts, wish: RecoverOptions) -> str:
     if node.healthy:
         return _("{node} responds to SSH, and its etcd is healthy", node=node.name)
+    if node.problem is not None and node.problem.kind in _NOT_ABOUT_LOGIN:
+        return _(
+            "{node} responds, so it is powered on: {message}", node=node.name, message=_message(node, node.problem)
+        )
     if not node.reachable:
         return _(
             "{node} responds to SSH, but the login failed: {message}",
@@ -490,6 +497,13 @@ def entries(count: int) -> str:
 
 
 def _dead_advice(survey: Survey, node: NodeFacts) -> str:
+    if node.problem is not None and node.problem.kind in _NOT_ABOUT_LOGIN:
+        return _(
+            "make {node} reachable ({reason}), or power it off. If a firewall or another machine answers at its address, "
+            "remove {node} from the inventory, then run `fleetrecover diagnose`",
+            node=node.name,
+            reason=node.problem.hint or _("see `fleetrecover survey`"),
+        )
     if not node.reachable:
         why = node.problem.hint if node.problem is not None and node.problem.hint else _("check the SSH user and key")
         return _("fix the login to {node} ({reason}), or power it off", node=node.name, reason=why)

@@ -35,7 +35,9 @@ _GLOBAL_HOSTS = ("/etc/ssh/ssh_known_hosts", "/etc/ssh/ssh_known_hosts2")
 _DEEPEST = 16
 
 _LINE = re.compile(r'[ \t\r]*(?P<keyword>[^ \t\r="#][^ \t\r="]*)(?P<gap>[ \t\r]*=?[ \t\r]*)(?P<rest>.*)', re.DOTALL)
-_SINGLE = frozenset(("hostname", "user", "hostkeyalias", "identityagent", "bindaddress", "addressfamily", "port"))
+_SINGLE = frozenset(
+    ("connecttimeout", "hostname", "user", "hostkeyalias", "identityagent", "bindaddress", "addressfamily", "port")
+)
 _FLAGS = frozenset(("identitiesonly", "batchmode", "hashknownhosts"))
 _ADDING = frozenset(("identityfile", "certificatefile"))
 _PATHS = frozenset(("userknownhostsfile", "globalknownhostsfile"))
@@ -45,7 +47,7 @@ _CHANGING = """bindinterface canonicaldomains canonicalizefallbacklocal canonica
     smartcarddevice tag"""
 _REFUSED = frozenset(_CHANGING.split())
 _HARMLESS = """addkeystoagent casignaturealgorithms channeltimeout checkhostip ciphers clearallforwardings compression
-    connectionattempts connecttimeout controlmaster controlpath controlpersist dynamicforward enableescapecommandline
+    connectionattempts controlmaster controlpath controlpersist dynamicforward enableescapecommandline
     enablesshkeysign escapechar exitonforwardfailure fingerprinthash forkafterauthentication forwardagent forwardx11
     forwardx11timeout forwardx11trusted gatewayports gssapiauthentication gssapidelegatecredentials
     hostbasedacceptedalgorithms hostbasedauthentication hostbasedkeytypes hostkeyalgorithms ipqos

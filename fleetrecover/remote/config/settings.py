@@ -6,6 +6,7 @@ Nothing in the ssh configuration can loosen the check of host keys: StrictHostKe
 
 from __future__ import annotations
 
+import ipaddress
 import os
 import re
 import socket
@@ -16,6 +17,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Generic, TypeVar
 
+from fleetrecover import limits
 from fleetrecover.errors import InputError
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host
@@ -39,6 +41,7 @@ _MAX_HOPS = 8
 _PLAIN = re.compile(r"(?:(?:0|[1-9]\d{0,2})(?:\.(?!$)|$)){4}|(?=.*[a-z])[a-z0-9][a-z0-9.-]*")
 """Addresses and names that ssh(1) accepts unchanged."""
 _FAMILIES = {"inet": socket.AF_INET, "inet6": socket.AF_INET6}
+_SECONDS = {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400, "w": 604800}
 AGENT = "SSH_AUTH_SOCK"
 """The variable that names the agent's socket."""
 
@@ -56,6 +59,7 @@ class Target:
     `own_keys` and `own_known_hosts` mean that the inventory adds to the ssh configuration. `agent` is the agent's
     socket, and `family` a socket.AF_* value. `beyond_us` lists settings that only ssh(1) supports, and `undone` the
     options that disable settings meant for interactive use. With `batch_mode`, the operator is asked nothing.
+    `connect_timeout` is the seconds until the server must have answered, and `login_timeout` until we are logged in.
     """
 
     label: str
@@ -82,6 +86,28 @@ class Target:
     batch_mode: bool = field(default=False, compare=False, kw_only=True)
     hash_known_hosts: bool = field(default=False, compare=False, kw_only=True)
     is_gateway: bool = field(default=False, compare=False, kw_only=True)
+    connect_timeout: float = field(default=limits.CONNECT, compare=False, kw_only=True)
+    login_timeout: float = field(default=limits.CONNECT, compare=False, kw_only=True)
+
+    @property
+    def session_timeout(self) -> float:
+        """The seconds from the login to a running shell."""
+        return limits.SESSION * self.login_timeout / limits.CONNECT
+
+    @property
+    def stretch(self) -> float:
+        """The factor for the timeouts of its commands."""
+        return limits.stretch_for(self.login_timeout)
+
+    @property
+    def is_tunnelled(self) -> bool:
+        """Whether it is reached through a ProxyCommand or a forwarded port."""
+        if self.proxy_command is not None:
+            return True
+        try:
+            return ipaddress.ip_address(self.address).is_loopback
+        except ValueError:
+            return self.address.lower() == "localhost"
 
     @property
     def account(self) -> Account:
@@ -184,6 +210,9 @@ class TargetResolver:
             jump=jump or "",
         )
         command = found.one("proxycommand") if jump is None else None
+        timeout = self.fleet.ssh.connect_timeout
+        if timeout == limits.CONNECT:
+            timeout = _seconds(found.one("connecttimeout") or "") or timeout
         return Target(
             label=label,
             address=address,
@@ -209,6 +238,8 @@ class TargetResolver:
             batch_mode=found.yes("batchmode"),
             hash_known_hosts=found.yes("hashknownhosts"),
             is_gateway=hops > 0,
+            connect_timeout=timeout,
+            login_timeout=max(timeout, self.fleet.ssh.connect_timeout),  # a short ConnectTimeout ends no login in ssh
         )
 
     def _gateway(self, spec: str, key: _GatewayKey, hops: int) -> Target:
@@ -318,6 +349,16 @@ def _checked_gateway(spec: str) -> str:
     if spec.lower() == "none":
         return "none"
     return ",".join(_parse_gateway(each)[0] for each in spec.split(","))
+
+
+def _seconds(text: str) -> float:
+    """Return a time of ssh_config(5) in seconds.
+
+    >>> _seconds("45"), _seconds("1m30s"), _seconds("")
+    (45.0, 90.0, 0.0)
+    """
+    parts = re.findall(r"(\d{1,9})([smhdw]?)", text.lower())
+    return float(sum(int(number) * _SECONDS[unit] for number, unit in parts))
 
 
 def _agent(found: Resolved) -> str | None:

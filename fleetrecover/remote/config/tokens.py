@@ -136,5 +136,5 @@ def _bad(host: str, keyword: str, text: str, why: str) -> InputError:
             text=text,
             reason=why,
         ),
-        hint=_("`ssh -v {host}` reports the same error. See TOKENS in ssh_config(5)", host=host),
+        hint=_("ssh reports the same error. See TOKENS in ssh_config(5)"),
     )
