@@ -88,8 +88,8 @@ class PodManualCommands:
         return f"mv {quote(_IN + pods.file_of(name))} {quote(_IN + pods.file_of(to))}"
 
     def remove(self, name: str) -> str:
-        """Return the command that deletes a manifest."""
-        return f"rm {quote(_IN + pods.file_of(name))}"
+        """Return the command that deletes the manifest of a stopped pod, which is one that was moved out."""
+        return f"rm {quote(_ASIDE + pods.file_of(name))}"
 
     def autostart(self, names: str) -> str:
         """Return the command that gives a manifest back to the kubelet."""

@@ -73,7 +73,7 @@ def fleet(labs: dict[str, Lab], tmp_path: Path) -> Iterator[Fleet]:
             pytest.skip(f"{error.message}: {error.hint}")
         kind = f"{'k' if kubernetes else 't'}{nodes}"
         if runtime != "docker":
-            kind = f"{''.join(word[:2] for word in runtime.split(','))}{nodes}"  # one letter is ambiguous
+            kind = f"{''.join(word[:2] for word in runtime.replace('-', ',').split(','))}{nodes}"  # one letter is ambiguous
         kind += kubernetes_version.replace(".", "-")
         for other, unused in labs.items():
             running = [host.name for host in unused.hosts if host.running]

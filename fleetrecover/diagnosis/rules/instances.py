@@ -99,7 +99,8 @@ def launcher_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     masked = launcher.state == "masked"
     runs_pods = kind_of(survey.fleet, node.host) == "static-pod" and launcher.unit in ENGINE_UNITS["static-pod"]
     start = OnHost(survey.fleet, node.host, manual.start_unit(launcher.unit, masked=masked, with_kubelet=runs_pods))
-    error = launcher.error or _("see `{command}`", command=f"systemctl status {launcher.unit}")
+    status = OnHost(survey.fleet, node.host, f"systemctl status {launcher.unit}")
+    error = launcher.error or _("see `{command}`", command=status)
     yield (_LAUNCHER_MASKED if masked else _LAUNCHER_FAILS).on(node.name, unit=launcher.unit, error=error, start=start)
 
 
@@ -165,12 +166,20 @@ FORCE_FLAG = FindingType(
 )
 
 
+def _to_remove(survey: Survey, node: NodeFacts, name: str, *, armed: bool = False) -> str:
+    line = OnHost(survey.fleet, node.host, manual.remove(hand_of(survey.fleet, node), name, armed=armed))
+    if kind_of(survey.fleet, node.host) == "systemd":
+        return _("run `{command}` and delete the unit's file", command=line)
+    return f"`{line}`"
+
+
 def _force_finding(survey: Survey, node: NodeFacts, container: Container) -> Finding:
-    hand, name, advice = runtime_of(survey.fleet, node.host).hand, container.name, None
+    name, advice = container.name, None
     # We never remove a foreign container beside a healthy member: only the operator knows what it is for.
     if node.healthy and name != own_name(survey, node) and container is not renamed(survey, node):
-        remove = OnHost(survey.fleet, node.host, manual.remove(hand, name, armed=True))
-        advice = suggest("check that nothing needs it, then `{remove}`", remove=remove)
+        is_moved_out = kind_of(survey.fleet, node.host) == "static-pod" and not container.armed
+        remove = _to_remove(survey, node, name, armed=not is_moved_out)
+        advice = suggest("check that nothing needs it, then {remove}", remove=remove)
     severity = Severity.ERROR if container.restart_policy not in ("no", "") else Severity.WARNING
     return FORCE_FLAG.on(node.name, severity=severity, instance=called(survey, node, container), advice=advice)
 
@@ -192,7 +201,7 @@ def _container_finding(survey: Survey, node: NodeFacts, container: Container) ->
         return _force_finding(survey, node, container)
     if container is not own_container(survey, node):
         return _second_finding(survey, node, container, name)
-    if node.healthy and container is not renamed(survey, node):
+    if node.healthy and container is not renamed(survey, node) and kind_of(survey.fleet, node.host) != "systemd":
         hand = runtime_of(survey.fleet, node.host).hand
         rename = OnHost(survey.fleet, node.host, manual.rename(hand, (container.name, name)))
         advice = suggest("`{command}` (this does not interrupt etcd)", command=rename)
@@ -221,15 +230,29 @@ SECOND_INSTANCE_SERVES = SECOND_INSTANCE.variant(
     N_("`{command}` (this does not interrupt etcd)"),
 )
 
+_SECOND_MANIFEST_SERVES = SECOND_INSTANCE.variant(SECOND_INSTANCE_SERVES.message)
+
+_SECOND_UNIT_SERVES = SECOND_INSTANCE.variant(
+    SECOND_INSTANCE_SERVES.message,
+    N_('run `{command}`, and set unit = "{other}" in the [[hosts]] table of {node} in hosts.toml'),
+)
+
 
 def _second_finding(survey: Survey, node: NodeFacts, container: Container, name: str) -> Finding:
     """Return the finding for a second etcd container that runs, or would start, beside the node's own."""
     hand, other = runtime_of(survey.fleet, node.host).hand, container.name
+    runtime = kind_of(survey.fleet, node.host)
     standing = named_container(survey, node)
     shared = standing is not None and standing.data_path == container.data_path and container.running
-    # If the second container is the healthy member, stopping it could cost the quorum: swap the names instead.
-    if standing is not None and shared and node.healthy and standing.state != "running":
-        kind, fix = SECOND_INSTANCE_SERVES, manual.rename(hand, (name, f"{name}-unused"), (other, name))
+    if runtime == "static-pod" and standing is not None and standing.restart_policy == "no":
+        # Its own manifest was moved out, so without the second one the host would have no etcd.
+        kind, fix = _SECOND_MANIFEST_SERVES, manual.rename(hand, (other, name))
+    elif standing is not None and shared and node.healthy and standing.state != "running":
+        # The second instance is the healthy member, and stopping it could cost the quorum.
+        if runtime == "systemd":  # a unit cannot be renamed
+            kind, fix = _SECOND_UNIT_SERVES, manual.set_autostart(hand, name, on=False)
+        else:
+            kind, fix = SECOND_INSTANCE_SERVES, manual.rename(hand, (name, f"{name}-unused"), (other, name))
     elif shared:
         kind, fix = SECOND_INSTANCE_RUNS, manual.stop(hand, other, for_good=True)
     else:
@@ -239,6 +262,7 @@ def _second_finding(survey: Survey, node: NodeFacts, container: Container, name:
         instance=called(survey, node, container),
         policy=container.restart_policy,
         name=name,
+        other=other,
         command=OnHost(survey.fleet, node.host, fix),
     )
 
@@ -580,21 +604,17 @@ LEFTOVER_TRIAL = FindingType(
 
 def stray_container_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report harmless leftovers: stopped etcd containers, helper containers and the directories of trials."""
-    name, hand = own_name(survey, node), runtime_of(survey.fleet, node.host).hand
-
-    def remove(leftover: str) -> str:
-        return f"`{OnHost(survey.fleet, node.host, manual.remove(hand, leftover))}`"
-
+    name = own_name(survey, node)
     for container in node.containers:
         stray = container.role is None and container.name != name and container.kept_name is None
         if stray and not container.armed and not container.forced:
             instance = called(survey, node, container)
             yield LEFTOVER_INSTANCE.on(
-                node.name, instance=instance, state=container.state, remove=remove(container.name)
+                node.name, instance=instance, state=container.state, remove=_to_remove(survey, node, container.name)
             )
     for helper, state in node.helpers:
         if helper != "etcd-rolling-snapshots":  # RKE keeps this one on purpose
-            yield LEFTOVER_HELPER.on(node.name, helper=helper, state=state, remove=remove(helper))
+            yield LEFTOVER_HELPER.on(node.name, helper=helper, state=state, remove=_to_remove(survey, node, helper))
     for run in runs_of(survey):
         if run.is_trial and (keep := run.dir_on(node.name)) is not None:
             yield LEFTOVER_TRIAL.on(node.name, path=keep.path, size=keep.bytes / 1e6)
