@@ -80,9 +80,24 @@ _run() {
   _child=$! _group=$!
   _await "$1" "$2"
 }
+# After `systemctl stop docker` its socket still listens, and any request would start the daemon with its containers.
+_would_start_docker() {
+  case ${DOCKER_HOST:-} in '' | unix:///run/docker.sock | unix:///var/run/docker.sock) ;; *) return 1 ;; esac
+  if read -r _name <"/proc/$(cat /run/docker.pid)/comm" && [ "$_name" = dockerd ]; then return 1; fi
+  case $(systemctl is-active docker.socket docker.service) in
+    active?inactive | active?failed) ! pgrep -x dockerd ;;
+    *) return 1 ;;
+  esac
+}
+_spare_stopped_docker() {
+  case $1 in *docker*) ;; *) return ;; esac
+  [ -d /run/systemd/system ] && _would_start_docker </dev/null >/dev/null 2>&1 || return 0
+  docker() { echo 'docker.service is stopped' >&2; return 1; }
+  export DOCKER_HOST=unix:///run/docker-is-stopped.sock # for a client that is called by its path
+}
 _ask() {
   if [ -z "$_ours" ]; then _run "$@"; return; fi
-  (exec 2>&4 4>&- 8</proc/$$/stat; _text=$_prelude$3; set --; eval "$_text") &
+  (exec 2>&4 4>&- 8</proc/$$/stat; _spare_stopped_docker "$3"; _text=$_prelude$3; set --; eval "$_text") &
   _child=$! _group=
   _await "$1" "$2"
 }
