@@ -13,6 +13,8 @@ from fleetrecover.model import Command, Result
 from fleetrecover.util.text import clean_path
 
 HOME = "/var/lib/rancher"
+K3S_LOG = f"{HOME}/k3s.log"
+"""The output of k3s, and from 2.6.3 of the etcd inside it. The container's log has only Rancher's own."""
 _K3S = "k3s/server/db/etcd"
 _K3S_TLS = f"{HOME}/k3s/server/tls/etcd"
 _K3S_FLAGS = (
@@ -24,6 +26,17 @@ _K3S_FLAGS = (
     f"--key-file={_K3S_TLS}/server-client.key",
     f"--trusted-ca-file={_K3S_TLS}/server-ca.crt",
 )
+_RKE_FLAGS = (
+    "--name=etcd-master",
+    "--listen-client-urls=https://0.0.0.0:2379",
+    "--advertise-client-urls=https://127.0.0.1:2379",
+    "--listen-peer-urls=https://0.0.0.0:2380",
+    "--client-cert-auth",
+    "--cert-file=/etc/kubernetes/ssl/kube-etcd-127-0-0-1.pem",
+    "--key-file=/etc/kubernetes/ssl/kube-etcd-127-0-0-1-key.pem",
+    "--trusted-ca-file=/etc/kubernetes/ssl/kube-ca.pem",
+)
+"""Rancher 2.0 and 2.1 set etcd up as RKE does, with certificates inside the container (rancher/rancher#13330)."""
 
 
 def etcd_on(volume: str, environment: Mapping[str, str]) -> Probe[EtcdProcess]:
@@ -36,13 +49,15 @@ if [ -L "$v/{_K3S}" ] || [ -d "$v/{_K3S}" ]; then
   sed -n -e 's/^name: */flag --name=/p' -e 's/^quota-backend-bytes: */flag --quota-backend-bytes=/p' \\
     "$v/${{d#{HOME}/}}/config" 2>/dev/null || true
 elif [ -d "$v/etcd" ] && [ ! -e "$v/management-state/etcd" ]; then
-  echo "plain {HOME}/etcd"
+  echo "rke {HOME}/etcd"
 fi
 """
 
     def parse(result: Result) -> EtcdProcess:
         first, *rest = result.text.splitlines() or ["plain management-state/etcd"]
         kind, __, path = first.partition(" ")
+        if kind == "rke":
+            return EtcdProcess(("etcd", f"--data-dir={path}", *_RKE_FLAGS), environment, HOME)
         if kind != "k3s":
             return EtcdProcess(("etcd", f"--data-dir={path}"), environment, HOME)
         data = path if path.startswith("/") else clean_path(f"{HOME}/{_K3S}/../{path}")

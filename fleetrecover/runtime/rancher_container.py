@@ -1,7 +1,7 @@
 """Rancher's single-container install, whose etcd is started by Rancher itself and stored below its volume, HOME.
 
-    2.0, 2.1        `etcd`                    inside the process `rancher`; the image has no etcdctl
-    2.2             `management-state/etcd`   the same
+    2.0, 2.1        `etcd`                    inside the process `rancher`, with TLS; the image has no etcdctl
+    2.2             `management-state/etcd`   the same, on plain HTTP
     2.3 to 2.6.2    `management-state/etcd`   a child process, on plain HTTP
     from 2.6.3      `k3s/server/db/etcd`      inside `k3s server`, with k3s's TLS; the image has only etcdctl
 

@@ -40,7 +40,7 @@ def test_the_files_tell_the_data_directory_whatever_the_tag(tmp_path, data):
     (tmp_path / data / "member").mkdir(parents=True)
     [rancher] = found(inspected(tmp_path, tag="stable"))
     assert rancher.data_path == f"{tmp_path}/{data}"
-    assert rancher.endpoint.startswith("https:") == (data == K3S)
+    assert rancher.endpoint.startswith("https:") == (data != "management-state/etcd")
 
 
 @pytest.mark.parametrize("target", [f"{HOME}/management-state/etcd", "../../../management-state/etcd"])
