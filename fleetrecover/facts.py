@@ -690,6 +690,7 @@ class NodeFacts:
     moved: bool = False  # the log grew during the survey: etcd is running and writing
     raw_inspect: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)
     last_error: str = field(default="", kw_only=True)  # the fatal error with which its etcd has exited
+    wrapper_failed: bool = field(default=False, kw_only=True)  # that error is from k3s, RKE2 or Rancher, not from etcd
     lost_addresses: tuple[str, ...] = field(default=(), kw_only=True)  # etcd listens on them; the host lacks them
     listen_addresses: tuple[str, ...] = field(default=(), kw_only=True)  # etcd listens on them; the host has them
     other_data: tuple[KeptData, ...] = field(default=(), kw_only=True)  # databases ahead of its etcd, by file

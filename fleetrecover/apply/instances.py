@@ -10,7 +10,7 @@ from fleetrecover.apply.driver import Driver, scrubbed
 from fleetrecover.commands.base import Action
 from fleetrecover.diagnosis.advice import on_host
 from fleetrecover.errors import Unsupported
-from fleetrecover.etcd.output import FATAL, STACK_LINES, plain_line, without_stacks
+from fleetrecover.etcd.output import FATAL, STACK_LINES, LogRecord, last_records, plain_line
 from fleetrecover.facts import Definition
 from fleetrecover.language import _, formatted, joined
 from fleetrecover.runtime import InstanceState
@@ -31,10 +31,15 @@ def ssh_command(driver: Driver, node: str, command: str) -> str:
     return on_host(driver.survey.fleet, driver.survey.node(node).host, command)
 
 
+def last_log_records(driver: Driver, node: str, container: str) -> list[LogRecord]:
+    """Return the last records of a container's log, without secrets."""
+    log = driver.try_read(node, driver.rt(node).logs(container, SAID_LINES + STACK_LINES)) or ""
+    return last_records(scrubbed(driver.survey, log), SAID_LINES)
+
+
 def last_lines(driver: Driver, node: str, container: str) -> list[str]:
     """Return the last lines of a container's log, without stack traces and secrets."""
-    log = driver.try_read(node, driver.rt(node).logs(container, SAID_LINES + STACK_LINES)) or ""
-    return without_stacks(scrubbed(driver.survey, log))[-SAID_LINES:]
+    return [record.text for record in last_log_records(driver, node, container)]
 
 
 def describe_instance(driver: Driver, node: str, container: str) -> str:
@@ -104,6 +109,6 @@ def reason_of(lines: Sequence[str]) -> tuple[str, list[str]]:
     ('C | etcdmain: open /ca.pem: no such file or directory', ['I | starting', 'I | bye'])
     """
     grave = [line for line in lines if _GRAVE.search(line)]
-    fatal = [line for line in grave if '"level":"error"' not in line and " E | " not in line]
+    fatal = [line for line in grave if '"level":"error"' not in line and " E | " not in f" {line}"]
     reason = next(reversed(fatal or grave), "")
     return reason, [line for line in lines if line != reason]

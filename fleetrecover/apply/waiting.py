@@ -8,11 +8,11 @@ from typing import Any, TypeVar
 from fleetrecover import limits
 from fleetrecover import steps as s
 from fleetrecover.apply.driver import Driver
-from fleetrecover.apply.instances import describe_instance, instance_state, last_lines, ssh_command
+from fleetrecover.apply.instances import describe_instance, instance_state, last_log_records, ssh_command
 from fleetrecover.commands import activity, election
 from fleetrecover.commands.election import ElectionCandidate
 from fleetrecover.errors import FormatError, RemoteError
-from fleetrecover.etcd.output import FATAL
+from fleetrecover.etcd.output import LogLevel, LogRecord
 from fleetrecover.language import _, formatted
 from fleetrecover.remote import WaitTimeout, look_at, wait_until
 
@@ -129,7 +129,7 @@ def has_failed(driver: Driver, node: str, container: str) -> Callable[[], bool]:
     One probe is not enough: a unit or kubelet starts etcd with a delay, and until then the state and log are the old
     ones.
     """
-    crashes: set[tuple[str, ...]] = set()
+    crashes: set[tuple[LogRecord, ...]] = set()
     exited_at: float | None = None
 
     def failed() -> bool:
@@ -138,10 +138,10 @@ def has_failed(driver: Driver, node: str, container: str) -> Callable[[], bool]:
         if state is None or not (state.ended or state.status == "restarting"):
             exited_at = None
             return False
-        lines = last_lines(driver, node, container)
-        fatal = any(map(FATAL.search, lines))
+        records = last_log_records(driver, node, container)
+        fatal = any(record.level is LogLevel.FATAL for record in records)
         if fatal:
-            crashes.add(tuple(lines))
+            crashes.add(tuple(records))
         if not state.ended:
             exited_at = None
         elif exited_at is None:

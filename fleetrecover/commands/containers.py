@@ -152,8 +152,8 @@ def container_state(cli: str, name: str) -> Probe[dict[str, Any] | None]:
 
 
 def container_logs(cli: str, name: str, lines: int = 15) -> Probe[str]:
-    """Read the last lines of a container's log."""
-    script = f"{quote(cli)} logs --tail {lines} {quote(name)} 2>&1\n"
+    """Read the last lines of a container's log, each after its time."""
+    script = f"{quote(cli)} logs --tail {lines} --timestamps {quote(name)} 2>&1\n"
     return Probe(Command("container-logs", script, timeout=limits.PEEK, ok_codes=LOOKED), lambda r: r.text)
 
 

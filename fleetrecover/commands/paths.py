@@ -7,6 +7,8 @@ from dataclasses import dataclass
 
 from fleetrecover.facts import KEPT_INFIX, DataDir
 
+LAST_CLEANED_RUN = "/run/fleetrecover-cleaned"
+"""An empty file, dated to the end of the last run that `clean` has removed. The run's stops of etcd are still in the log."""
 DEFAULT_DATA = "/var/lib/etcd"
 
 

@@ -26,6 +26,7 @@ from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import function, join, node_script, printf, quote, synced
+from fleetrecover.etcd.symptoms import REMOVED
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
@@ -220,19 +221,26 @@ def _rows(result: Result) -> tuple[Mapping[str, Any], ...]:
     return tuple(found)
 
 
+def _log_functions(lines: int) -> str:
+    return node_script("pod-log.sh", FR_LINES=lines, FR_REMOVED=REMOVED)
+
+
+def log_from_files(lines: int) -> str:
+    """Return a script that prints the log of etcd's pod without asking a container runtime."""
+    return f"m={MANIFESTS}\n{_MEMBER}\n{_log_functions(lines)}log_from_files\n"
+
+
 def logs(name: str, lines: int) -> Probe[str]:
-    """Read the last log lines of a temporary container, or else of the kubelet's etcd."""
+    """Read the last log lines of a temporary container, or else of each recent container of the kubelet's etcd."""
     log = f'"$a"/{quote(name + ".log")}'
-    # Docker's log driver may write no file.
-    script = f"""{_DIRECTORIES.lstrip()}{_ENGINE}l={log}
-if [ "$engine" = {DOCKER} ]; then
-  if [ -e "$l" ]; then id={quote(DOCKER_PREFIX + name)}; else id=$(theirs | head -n 1); fi
-  [ -z "$id" ] || docker logs --tail {lines} "$id" 2>&1
-  exit
+    script = f"""{_DIRECTORIES.lstrip()}{_ENGINE}{_log_functions(lines)}l={log}
+if [ "$engine" != {DOCKER} ]; then
+  if [ -e "$l" ]; then tail -n {lines} "$l"; else log_from_files; fi
+elif [ -e "$l" ]; then
+  docker logs --tail {lines} --timestamps {quote(DOCKER_PREFIX + name)} 2>&1
+else
+  theirs | log_from_docker
 fi
-# shellcheck disable=SC2012
-[ -e "$l" ] || l=$(ls -t /var/log/pods/kube-system_etcd*/etcd/*.log 2>/dev/null | head -n 1)
-[ -z "$l" ] || tail -n {lines} "$l"
 """
     return Probe(Command("container-logs", script, timeout=limits.PEEK, ok_codes=(0, 1)), lambda r: r.text)
 

@@ -22,7 +22,7 @@ import base64
 from collections.abc import Sequence
 
 from fleetrecover import limits
-from fleetrecover.commands import wal_dir
+from fleetrecover.commands import pods, wal_dir
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
 from fleetrecover.commands.distributions import ETCDCTL_BY_CURL
@@ -30,6 +30,7 @@ from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.restore import Dependent
 from fleetrecover.commands.shell import flush_tree, function, node_script, quote, synced
 from fleetrecover.commands.units import DOES_NOT_START, RUNS_ON, SETTINGS
+from fleetrecover.etcd.output import NEXT_LOG
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 
@@ -116,12 +117,15 @@ printf '%s\\n%s\\n%s\\n' "$i" "$(status "$i")" "$(cat "$r/$i/run" 2>/dev/null)"
 
 
 def logs(name: str, lines: int) -> Probe[str]:
-    """Read the last journal lines of the named instance's unit."""
+    """Read the last log lines of the named instance's unit, and on RKE2 those of etcd's pod."""
     script = f"""{LIBRARY}
 i=$(named {quote(name)})
 [ -n "$i" ] || exit 0
-journalctl --no-pager --quiet --output=cat --lines={lines} --unit="${{i%%+*}}" 2>&1 || true
-"""
+unit=${{i%%+*}}
+{node_script("journal.sh", FR_LINES=lines, FR_NEXT_LOG=NEXT_LOG)}
+[ "$i" = "$unit" ] && inner "$unit" && [ "$own" = rke2 ] || exit 0
+echo "$FR_NEXT_LOG"
+{pods.log_from_files(lines)}"""
     return Probe(Command("service-logs", script, timeout=limits.PEEK), lambda r: r.text)
 
 

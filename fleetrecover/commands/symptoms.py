@@ -8,20 +8,44 @@ from dataclasses import replace
 from fleetrecover import limits
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.evidence import CertificateFiles
+from fleetrecover.commands.paths import LAST_CLEANED_RUN
 from fleetrecover.commands.shell import join, node_script, quote
-from fleetrecover.etcd.symptoms import EVENTS, FLUSH_METRIC, WARNINGS, WINDOW, FlushTimes, read_flush_times
+from fleetrecover.etcd.output import NEXT_LOG
+from fleetrecover.etcd.symptoms import EVENTS, FLUSH_METRIC, RUN_ENDED, WARNINGS, WINDOW, FlushTimes, read_flush_times
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 
 LOG_LINES = 3000
 """Enough for several starts of about a hundred lines each, among the warnings of a slow member."""
 
-# The last 200 events and 30 warnings, in the order of the log.
-_FILTER = """awk -v events=@EVENTS@ -v warnings=@WARNINGS@ '
+# The last 200 events and 30 warnings, in the order of the log. A start line is cut after its data directory.
+_FILTER = (
+    """awk -v events=@EVENTS@ -v warnings=@WARNINGS@ -v next_log=@NEXT_LOG@ '
+  $0 == next_log { line[NR] = $0; next }
   $0 ~ events { line[NR] = $0; delete line[event[++e % 200]]; event[e % 200] = NR; next }
   $0 ~ warnings { line[NR] = $0; delete line[warning[++w % 30]]; warning[w % 30] = NR }
-  END { for (n = 1; n <= NR; n++) if (n in line) print substr(line[n], 1, 400) }'
-""".replace("@EVENTS@", quote(EVENTS)).replace("@WARNINGS@", quote(WARNINGS))
+  END { for (n = 1; n <= NR; n++) if (n in line) print substr(line[n], 1, 600) }'
+""".replace("@EVENTS@", quote(EVENTS))
+    .replace("@WARNINGS@", quote(WARNINGS))
+    .replace("@NEXT_LOG@", quote(NEXT_LOG))
+)
+
+
+def with_log_file(log: Probe[str], path: str, lines: int) -> Probe[str]:
+    """Read a log, and then the last lines of a file, if it exists."""
+    # A container writes that directory, so a link there must not lead us to a file of the host.
+    file = quote(path)
+    return _followed_by(log, f"if [ -f {file} ] && [ ! -L {file} ]; then tail -n {lines} {file}; fi")
+
+
+def with_last_cleaned_run(log: Probe[str]) -> Probe[str]:
+    """Read a log, and add a record for the end of the last run that `clean` has removed."""
+    return _followed_by(log, f"[ ! -e {LAST_CLEANED_RUN} ] || stat -c '@%Y {RUN_ENDED}' {LAST_CLEANED_RUN}")
+
+
+def _followed_by(log: Probe[str], line: str) -> Probe[str]:
+    script = f"(\n{log.command.script}\n) || exit\nprintf '\\n%s\\n' {quote(NEXT_LOG)}\n{line}\n"
+    return Probe(replace(log.command, script=script), log.meaning)
 
 
 def notable_lines(log: Command) -> Probe[str]:

@@ -1,21 +1,99 @@
-"""Read the cause of an exit from etcd's log."""
+"""Read etcd's log as records, and the cause of an exit from them.
+
+Every runtime prints one line for each record, oldest first and across restarts. A line begins with the time at which the
+runtime received it, if it keeps one. Where a host has more than one log for its etcd, NEXT_LOG separates them.
+"""
 
 from __future__ import annotations
 
 import re
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from enum import IntEnum
 
+NEXT_LOG = "--- next log ---"
 STACK_LINES = 1000
 """The number of extra lines fetched, so that the line before a stack trace is included."""
-FATAL = re.compile(r'"level":"(?:fatal|panic)"|(?:^|\s)C \||\bpanic:|\bfatal error:| level=fatal msg=')
-"""The marks of a fatal error in JSON logs (3.4 and later), in capnslog (before 3.4), from the Go runtime, and of k3s or RKE2."""
+_WRAPPER_FATAL = re.compile(r" level=fatal msg=|\[FATAL\] |^F\d{4} [\d:.]+ +\d+ \S+\] ")
+"""The marks of a fatal error of k3s or RKE2, of Rancher, and of the Kubernetes components inside them."""
+FATAL = re.compile(r'"level":"(?:fatal|panic)"|(?:^|\s)C \||\bpanic:|\bfatal error:|' + _WRAPPER_FATAL.pattern)
+"""The marks of a fatal error in JSON logs (3.4 and later), in capnslog (before 3.5), from the Go runtime, and of a wrapper."""
+_RECEIVED = re.compile(r"(?:@(\d{1,11}(?:\.\d+)?)|\S+ std(?:out|err) [FP]|\d{4}-\d\d-\d\dT\S+)(?: |$)")
+"""The time before a line: seconds since 1970 from our own scripts, or the prefix of Docker or of a pod's log file."""
+_TIME = re.compile(r"(\d{4})[-/](\d\d)[-/](\d\d)[T ](\d\d:\d\d:\d\d(?:\.\d+)?)(Z|[+-]\d\d:?\d\d)?")
 _STACK = re.compile(
-    r"(?:\S+ std(?:out|err) [FP](?: |$))?"  # a pod's log file has this before each line
+    rf"(?:{_RECEIVED.pattern})?"
     r"(?:|goroutine \d+ .*:|created by .*|\[signal .*|[\w./*()%@\[\]-]+\([^()]*\)|\s*\S+\.(?:go|s):\d+(?: .*0x\w+)?)"
 )
 """A line of a Go stack trace."""
 _JSON_FIELD = re.compile(r'"(?:msg|error)":"((?:[^"\\]|\\.)*)"')
 _LAST = 8
 """A fatal line counts only among this many final lines. An earlier one belongs to an earlier start."""
+
+
+class LogLevel(IntEnum):
+    """How grave a record is."""
+
+    INFO = 0
+    WARNING = 1
+    ERROR = 2
+    FATAL = 3
+
+
+_MARKS = {
+    LogLevel.FATAL: FATAL,
+    LogLevel.ERROR: re.compile(r'"level":"error"|(?:^|\s)E \|'),
+    LogLevel.WARNING: re.compile(r'"level":"warn"|(?:^|\s)W \|'),
+}
+
+
+@dataclass(frozen=True)
+class LogRecord:
+    """One line of a log. `time` is in seconds since 1970 on the host's clock; None if no line has had a time yet."""
+
+    time: float | None
+    level: LogLevel
+    text: str
+
+
+def read_logs(output: str, utc_offset: int = 0) -> list[list[LogRecord]]:
+    """Return the records of each log that a runtime has printed, without stack traces.
+
+    `utc_offset` is the time zone, in seconds, of the times that name none.
+    """
+    logs: list[list[LogRecord]] = [[]]
+    time = None
+    for line in without_stacks(output):
+        if line == NEXT_LOG:
+            logs.append([])
+            time = None
+            continue
+        received = _RECEIVED.match(line)
+        text = line[received.end() :] if received else line
+        if received and received[1]:
+            time = float(received[1])
+        else:
+            time = _time_of(line, utc_offset) or time  # Go prints a panic without a time
+        level = next((level for level, mark in _MARKS.items() if mark.search(text)), LogLevel.INFO)
+        logs[-1].append(LogRecord(time, level, text))
+    return logs
+
+
+def _time_of(line: str, utc_offset: int) -> float | None:
+    found = _TIME.search(line[:120])
+    if found is None:
+        return None
+    year, month, day, clock, zone = found.groups()
+    try:
+        moment = datetime.fromisoformat(f"{year}-{month}-{day}T{clock}{zone or ''}")
+    except ValueError:
+        return None
+    return moment.timestamp() if zone else moment.replace(tzinfo=UTC).timestamp() - utc_offset
+
+
+def last_records(output: str, count: int) -> list[LogRecord]:
+    """Return the last `count` records of each log that a runtime has printed."""
+    return [record for records in read_logs(output) for record in records[-count:]]
 
 
 def without_stacks(log: str) -> list[str]:
@@ -45,8 +123,29 @@ def rejects_certificates(log: str) -> bool:
 
 def fatal_error(log: str, *, restarted: bool = False) -> str:
     """Return the fatal error with which a log ends, or "". If etcd was just `restarted`, that of the start before."""
-    lines = without_stacks(log)
-    fatal = [line for line in (lines if restarted else lines[-_LAST:]) if FATAL.search(line)][-2:]
-    # A panic is logged twice, and the structured line has the details.
-    line = max(reversed(fatal), key=lambda line: bool(_JSON_FIELD.search(line)), default="")
-    return re.sub(r'^"(.*)"$', r"\1", FATAL.split(plain_line(line))[-1].strip())[:300]
+    errors = []
+    for record in _fatal_records(log, restarted=restarted):
+        error = FATAL.split(plain_line(record.text))[-1].strip()
+        errors.append(re.sub(r'^"(.*)"$', r"\1", error)[:300])
+    return "; ".join(errors)
+
+
+def is_wrappers_error(log: str, *, restarted: bool = False) -> bool:
+    """Return whether the `fatal_error` is only that of k3s, RKE2 or Rancher, and etcd itself has reported none."""
+    fatal = _fatal_records(log, restarted=restarted)
+    return bool(fatal) and all(_WRAPPER_FATAL.search(record.text) for record in fatal)
+
+
+def _fatal_records(output: str, *, restarted: bool) -> list[LogRecord]:
+    """Return the fatal record with which each log ends, if it has one."""
+    found = []
+    for records in read_logs(output):
+        last = records if restarted else records[-_LAST:]
+        if fatal := [record for record in last if record.level is LogLevel.FATAL]:
+            found.append(max(reversed(fatal[-2:]), key=_detail))
+    return found
+
+
+def _detail(record: LogRecord) -> tuple[bool, bool]:
+    """Rank the fatal records of one exit. A panic is logged twice, and Rancher only adds that its child has exited."""
+    return _JSON_FIELD.search(record.text) is not None, "[FATAL]" not in record.text

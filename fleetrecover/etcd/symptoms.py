@@ -2,27 +2,31 @@
 
 from __future__ import annotations
 
+import heapq
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from datetime import UTC, datetime
 
-from fleetrecover.etcd.output import FATAL, plain_line
+from fleetrecover.etcd.output import LogLevel, LogRecord, plain_line, read_logs
 
 WINDOW = 300.0
 """The seconds that count as recent."""
+
+REMOVED = "the kubelet has removed an earlier container with its log"
+RUN_ENDED = "a run of fleetrecover has ended"
+"""The records that our own scripts add to a log."""
 
 _START = "etcd Version: |starting an etcd server|Running: "
 _SERVES = "ready to serve client requests"
 _SIGNAL = "received (terminated|interrupt) signal|received signal; shutting down"
 _ELECTION = "(elected leader [0-9a-f]+|changed leader from [0-9a-f]+ to [0-9a-f]+) at term"
 _SLOW_FLUSH = "slow fdatasync|sync duration of"
-EVENTS = f'{_START}|{_SERVES}|{_SIGNAL}|{_ELECTION}|{_SLOW_FLUSH}|"level":"(fatal|panic)"| C [|] |panic: '
+_FATAL = '"level":"(fatal|panic)"| C [|] |panic: |fatal error: | level=fatal |FATAL] |(^| )F[0-9]+ [0-9]+:'
+EVENTS = f"{_START}|{_SERVES}|{_SIGNAL}|{_ELECTION}|{_SLOW_FLUSH}|{_FATAL}|{REMOVED}|{RUN_ENDED}"
 WARNINGS = '"level":"(warn|error)"| [WE] [|] '
 """Extended regular expressions for the lines that `read_symptoms` needs, in JSON logs and in capnslog (before 3.5)."""
 
 _SLOW_REQUEST = re.compile("took too long|took too much time|overloaded|timed out waiting|request timed out")
-_TIME = re.compile(r"(\d{4})[-/](\d\d)[-/](\d\d)[T ](\d\d):(\d\d):(\d\d)[.\d]*(Z|[+-]\d\d:?\d\d)?")
 _DURATION = re.compile(r'(?:"took":"|sync duration of )(?:(\d{1,4})m(?=\d))?(\d{1,4}(?:\.\d+)?)s')
 _MOST_WARNINGS = 3
 
@@ -48,19 +52,18 @@ class Symptoms:
 
 def read_symptoms(log: str, now: float, utc_offset: int = 0, *, running: bool = True) -> Symptoms:
     """Read a log at the host's time `now`. `utc_offset` is the host's time zone, in seconds."""
-    lines = log.splitlines()
-    dated = _with_ages(lines, now, utc_offset)
-    recent = [line for age, line in dated if age < WINDOW]
+    dated = list(heapq.merge(*_with_ages(log, now, utc_offset), key=lambda each: -each[0]))
+    recent = [record.text for age, record in dated if age < WINDOW]
     stalls = []
     for line in recent:
         if re.search(_SLOW_FLUSH, line) and (took := _DURATION.search(line)):
             stalls.append(round(60 * int(took[1] or 0) + float(took[2]), 1))
     stops, signalled = _stops(dated, running=running)
     elections: list[float] = []
-    for age, line in dated:
-        if re.search(_START, line):
+    for age, record in dated:
+        if re.search(_START, record.text):
             elections.clear()
-        elif age < WINDOW and re.search(_ELECTION, line):
+        elif age < WINDOW and re.search(_ELECTION, record.text):
             elections.append(age)
     return Symptoms(
         stalls=tuple(stalls),
@@ -69,60 +72,65 @@ def read_symptoms(log: str, now: float, utc_offset: int = 0, *, running: bool = 
         elections=len(elections),
         elected_ago=round(min(elections, default=0)),
         is_slow=any(_SLOW_REQUEST.search(line) for line in recent),
-        warnings=_last_warnings(lines),
+        warnings=_last_warnings([record for __, record in dated]),
     )
 
 
-def _with_ages(lines: Sequence[str], now: float, utc_offset: int) -> list[tuple[float, str]]:
-    """Return the lines that have a time, with their age in seconds.
+def _with_ages(output: str, now: float, utc_offset: int) -> Iterator[list[tuple[float, LogRecord]]]:
+    """Yield the member's records in each log, with their ages in seconds. One of unknown age counts as old.
 
-    capnslog names no time zone. It is UTC in most containers, and else the host's: the one that makes the log end last,
-    but not in the future.
+    In a plain file, capnslog names no time zone. It is UTC in most containers, and else the host's: the one that makes the
+    log end last, but not in the future.
     """
-    readings = []
-    for offset in dict.fromkeys((0, utc_offset)):
-        times = ((_time_of(line, offset), line) for line in lines)
-        readings.append([(now - at, line) for at, line in times if at is not None])
-    possible = [reading for reading in readings if reading and reading[-1][0] > -60]
-    return min(possible, key=lambda reading: reading[-1][0], default=[])
+    for in_each_zone in zip(read_logs(output), read_logs(output, utc_offset), strict=True):
+        readings = []
+        for records in in_each_zone:
+            readings.append([(now - (record.time or 0.0), record) for record in _of_the_member(records)])
+        possible = [reading for reading in readings if reading and reading[-1][0] > -60]
+        yield min(possible, key=lambda reading: reading[-1][0], default=[])
 
 
-def _time_of(line: str, utc_offset: int) -> float | None:
-    found = _TIME.search(line[:120])
-    if found is None:
-        return None
-    year, month, day, hour, minute, second, zone = found.groups()
-    try:
-        moment = datetime.fromisoformat(f"{year}-{month}-{day}T{hour}:{minute}:{second}{zone or ''}")
-    except ValueError:
-        return None
-    return moment.timestamp() if zone else moment.replace(tzinfo=UTC).timestamp() - utc_offset
+def _of_the_member(records: Sequence[LogRecord]) -> Iterator[LogRecord]:
+    """Leave out the records of etcd's clients in k3s and RKE2, and of the temporary etcd that they run at each start."""
+    is_temporary = False
+    for record in records:
+        if re.search(_START, record.text):
+            is_temporary = "/db/etcd-tmp" in record.text
+        if not is_temporary and '"logger":"etcd-client"' not in record.text:
+            yield record
 
 
-def _stops(dated: Sequence[tuple[float, str]], *, running: bool) -> tuple[int, bool]:
+def _stops(dated: Sequence[tuple[float, LogRecord]], *, running: bool) -> tuple[int, bool]:
     """Return the recent stops of a serving etcd, and whether the last followed a signal. A kill shows only by the next start."""
-    stops, signalled = 0, False
+    stops, removed, signalled = 0, 0, False
     serving: bool | None = None  # unknown at first: the start may be older than the lines that were read
-    for age, line in dated:
-        is_signal = re.search(_SIGNAL, line) is not None
-        is_start = re.search(_START, line) is not None
+    for age, record in dated:
+        is_signal = re.search(_SIGNAL, record.text) is not None
+        is_start = re.search(_START, record.text) is not None
         if age < WINDOW and ((is_signal and serving is not False) or (is_start and serving)):
             stops, signalled = stops + 1, is_signal
-        if is_signal or is_start or FATAL.search(line):
+        if is_signal or is_start:
             serving = False
-        elif _SERVES in line:
+        elif record.level is LogLevel.FATAL:
+            serving, removed = False, 0
+        elif _SERVES in record.text:
             serving = True
-    if serving and stops and not running:
-        return stops + 1, False
-    return stops, signalled
+        elif record.text == REMOVED and age < WINDOW:
+            removed += 1
+        elif record.text == RUN_ENDED:
+            stops, removed = 0, 0
+    if serving and (stops or removed) and not running:
+        stops, signalled = stops + 1, False
+    # The containers whose logs are gone are taken to have ended like those whose logs are left.
+    return (stops + removed if stops else 0), signalled
 
 
-def _last_warnings(lines: Sequence[str]) -> tuple[str, ...]:
+def _last_warnings(records: Sequence[LogRecord]) -> tuple[str, ...]:
     """Return the last warnings that differ in more than their numbers. Quoted text may name a key, and is left out."""
     found: dict[str, str] = {}
-    for line in reversed(lines):
-        if re.search(WARNINGS, line) and len(found) < _MOST_WARNINGS:
-            text = re.sub(r' ?"(.*"|.*)', "", re.split(r" [WE] \| ", plain_line(line))[-1])[:160]
+    for record in reversed(records):
+        if record.level in (LogLevel.WARNING, LogLevel.ERROR) and len(found) < _MOST_WARNINGS:
+            text = re.sub(r' ?"(.*"|.*)', "", re.split(r"\b[WE] \| ", plain_line(record.text))[-1])[:160]
             found.setdefault(re.sub(r"[0-9a-f]*\d[0-9a-f.]*", "", text), text)
     return tuple(reversed(found.values()))
 

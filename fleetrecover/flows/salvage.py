@@ -12,7 +12,6 @@ else it stays unverified. Its own previous transaction is no witness: etcd repla
 from __future__ import annotations
 
 import posixpath
-import re
 from collections.abc import Callable, Generator, Hashable, Iterator, Set
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field, replace
@@ -34,7 +33,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.damage import can_compare_contents, with_contents_compared
 from fleetrecover.errors import CommandFailed, FleetRecoverError, FormatError, InputError, Refused, RemoteError
 from fleetrecover.etcd import bbolt, commits, integrity, snapshot
-from fleetrecover.etcd.output import FATAL, STACK_LINES
+from fleetrecover.etcd.output import STACK_LINES, fatal_error
 from fleetrecover.etcd.pair import Base, BaseKind
 from fleetrecover.etcd.requests import LostKey
 from fleetrecover.etcd.salvage import (
@@ -52,12 +51,12 @@ from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Host, Transport
 from fleetrecover.planning.methods.reseed_preflight import ReseedSpec, specify_reseed
 from fleetrecover.remote import look_at
-from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.bucket import object_at
 from fleetrecover.snapshots.catalogue import NOT_SNAPSHOTS, S3, SnapshotState
 from fleetrecover.snapshots.transfer import fetch, look_inside, sha256_of
 from fleetrecover.steps import AssemblePair
 from fleetrecover.survey.reader import METAS, NodeReader, ReadCache, read_remote_db, remote_pages
+from fleetrecover.survey.symptoms import member_log
 from fleetrecover.survey.verify import take_hashes
 from fleetrecover.survey.wal import received_name
 from fleetrecover.util.signals import scratch
@@ -393,13 +392,9 @@ def _last_words(survey: Survey, node: NodeFacts, transport: Transport) -> str:
     own = own_container(survey, node)
     if own is None:
         return ""
-    reader, probe = NodeReader(node.host, transport), runtime_of(survey.fleet, node.host).logs(own.name, STACK_LINES)
+    reader, probe = NodeReader(node.host, transport), member_log(survey.fleet, node, own, STACK_LINES)
     text, _ = reader.attempt(probe, reader.batch([probe])[0])
-    lines = [line for line in scrubbed(survey, text or "").splitlines() if FATAL.search(line)]
-    if not lines:
-        return ""
-    parts = re.findall(r'"(?:msg|error)":"([^"]*)"', lines[-1])
-    return (": ".join(parts) or FATAL.split(lines[-1])[-1]).strip()[:200]
+    return fatal_error(scrubbed(survey, text or ""), restarted=True)[:200]
 
 
 # --- the pair ---

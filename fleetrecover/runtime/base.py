@@ -374,7 +374,7 @@ class Instances(Protocol):
         ...
 
     def logs(self, name: str, lines: int) -> Probe[str]:
-        """Return a probe for an instance's last log lines."""
+        """Return a probe for an instance's last log lines across its restarts, as `etcd.output.read_logs` takes them."""
         ...
 
     @property

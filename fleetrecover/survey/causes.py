@@ -15,11 +15,12 @@ from fleetrecover.cluster.wiped import is_fuller, may_be_wiped
 from fleetrecover.commands import causes, evidence, probes
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.paths import DEFAULT_DATA
-from fleetrecover.etcd.output import STACK_LINES, fatal_error, rejects_certificates
+from fleetrecover.etcd.output import STACK_LINES, fatal_error, is_wrappers_error, last_records, rejects_certificates
 from fleetrecover.facts import AWAITS_QUORUM, Container, KeptData, Launcher, NodeFacts, Server
 from fleetrecover.model import Fleet
 from fleetrecover.runtime import ENGINE_UNITS, kind_of, runtime_of
 from fleetrecover.survey.reader import NodeReader, read_remote_db
+from fleetrecover.survey.symptoms import member_log
 from fleetrecover.util.timestamps import seconds
 
 T = TypeVar("T")
@@ -72,7 +73,11 @@ def with_causes(fleet: Fleet, reader: NodeReader, node: NodeFacts) -> NodeFacts:
             text = text.replace(secret, "***")
         began = seconds(own.started_at) if is_alive else None
         restarted = began is not None and time.time() + (node.clock_offset or 0.0) - began < _CRASHES_WITHIN
-        node = replace(node, last_error=fatal_error(text, restarted=restarted))
+        node = replace(
+            node,
+            last_error=fatal_error(text, restarted=restarted),
+            wrapper_failed=is_wrappers_error(text, restarted=restarted),
+        )
     return node
 
 
@@ -80,8 +85,8 @@ def _failing_kubelet(
     fleet: Fleet, reader: NodeReader, node: NodeFacts, own: Container, server: Server
 ) -> Launcher | None:
     """Return why RKE2 starts no etcd, if its last lines report that the kubelet exits. Its etcd is a static pod."""
-    lines = (_read(reader, _log(fleet, node, own)) or "").splitlines()
-    exits = [line for line in lines[-_LAST_LINES:] if "Kubelet exited" in line]
+    records = last_records(_read(reader, _log(fleet, node, own)) or "", _LAST_LINES)
+    exits = [record.text for record in records if "Kubelet exited" in record.text]
     if not exits:
         return None
     error = _read(reader, causes.kubelet_error(server.directory)) or exits[-1].partition("msg=")[2].strip('"')
@@ -162,7 +167,7 @@ def _listens_on(node: NodeFacts, own: Container) -> frozenset[str]:
 
 
 def _log(fleet: Fleet, node: NodeFacts, own: Container) -> Probe[str]:
-    return runtime_of(fleet, node.host).logs(own.name, STACK_LINES // 4)
+    return member_log(fleet, node, own, STACK_LINES // 4)
 
 
 def _databases(fleet: Fleet, node: NodeFacts, own: Container) -> Probe[tuple[probes.WalFile, ...]]:

@@ -9,13 +9,13 @@ from typing import Any
 
 from fleetrecover.cluster.instances import files_on_host, own_of
 from fleetrecover.cluster.symptoms import keeps_being_stopped
-from fleetrecover.commands import symptoms
+from fleetrecover.commands import rancher, symptoms
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.evidence import CertificateFiles
 from fleetrecover.etcd.symptoms import WINDOW, FlushTimes, read_symptoms
 from fleetrecover.facts import Container, NodeFacts
 from fleetrecover.model import Fleet
-from fleetrecover.runtime import runtime_of
+from fleetrecover.runtime import is_rancher, runtime_of
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.util.run_names import started_at
 
@@ -23,12 +23,22 @@ _DENIED = re.compile("permission denied|error listing data dir")
 """etcd 3.4 does not say why it cannot list its data directory."""
 
 
+def member_log(fleet: Fleet, node: NodeFacts, own: Container, lines: int) -> Probe[str]:
+    """Return the probe for the last lines of each log that the node's etcd writes to."""
+    rt = runtime_of(fleet, node.host)
+    log = rt.logs(own.name, lines)
+    if own.spec is not None and is_rancher(own.spec) and (file := rt.on_host(own.spec, rancher.K3S_LOG)):
+        return symptoms.with_log_file(log, file, lines)
+    return log
+
+
 def log_probe(fleet: Fleet, node: NodeFacts) -> Probe[str] | None:
     """Return the probe for the log of the node's etcd; None if it has none, or a run has fenced it."""
     own = own_of(fleet, node)
     if own is None or own.lies_aside:
         return None
-    return symptoms.notable_lines(runtime_of(fleet, node.host).logs(own.name, symptoms.LOG_LINES).command)
+    log = symptoms.with_last_cleaned_run(member_log(fleet, node, own, symptoms.LOG_LINES))
+    return symptoms.notable_lines(log.command)
 
 
 def flush_probe(fleet: Fleet, node: NodeFacts) -> Probe[FlushTimes | None] | None:

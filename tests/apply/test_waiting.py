@@ -290,11 +290,9 @@ STACK = ("", "goroutine 98 [running]:", *FRAME * 100, "created by github.com/cor
 @pytest.mark.parametrize("prefix", ["", "2026-01-01T00:00:00.1Z stderr F "], ids=["container", "pod"])
 def test_an_error_quotes_the_panic_and_not_its_stack(bench: Bench, prefix: str) -> None:
     bench.cluster.told["etcd1"] = "\n".join(prefix + line for line in ("I | starting", PANIC, *STACK))
-    assert (
-        describe_instance(bench.applier, "etcd1", "etcd") == f"container etcd is gone; last log output: {prefix}{PANIC}"
-    )
+    assert describe_instance(bench.applier, "etcd1", "etcd") == f"container etcd is gone; last log output: {PANIC}"
     assert describe_member(bench.applier, "etcd1").splitlines() == [
-        *(f"  etcd1: container etcd is gone: {prefix}{PANIC}", f"  etcd1: {prefix}I | starting")
+        *(f"  etcd1: container etcd is gone: {PANIC}", "  etcd1: I | starting")
     ]
 
 

@@ -7,7 +7,8 @@ import pytest
 
 from fleetrecover.commands.shell import quote
 from fleetrecover.commands.symptoms import notable_lines
-from fleetrecover.etcd.symptoms import FlushTimes, read_flush_times, read_symptoms
+from fleetrecover.etcd.output import NEXT_LOG
+from fleetrecover.etcd.symptoms import REMOVED, RUN_ENDED, FlushTimes, read_flush_times, read_symptoms
 from fleetrecover.model import Command
 
 NOW = datetime(2026, 1, 2, 12, tzinfo=UTC).timestamp()
@@ -60,6 +61,41 @@ def test_a_stop_counts_if_the_member_served_and_had_no_error(life, stops, signal
     lines = [capnslog(200 - number, text) for number, text in enumerate([*life * 3, START])]
     found = read(*lines)
     assert (found.stops, found.signalled) == (stops, signalled)
+
+
+def received(*texts, age=200):
+    return [f"@{NOW - age + number:.6f} {text}" for number, text in enumerate(texts)]
+
+
+@pytest.mark.parametrize(
+    "error",
+    [
+        'time="2026-01-02T11:58:00Z" level=fatal msg="leaderelection lost for k3s"',
+        "2026/01/02 11:58:00 [FATAL] k3s exited with: exit status 255",
+        "F0102 11:58:00.000000      31 server.go:205] leaderelection lost",
+        "fatal error: runtime: out of memory",
+        "panic: runtime error",
+    ],
+)
+def test_an_exit_with_any_fatal_error_is_no_kill(error):
+    assert read(*received(*(START, SERVES, error) * 3, START)).stops == 0
+
+
+def test_the_temporary_etcd_of_k3s_is_not_the_member():
+    temporary = f'"msg":"starting an etcd server",{" " * 400}"data-dir":"/var/lib/rancher/k3s/server/db/etcd-tmp"'
+    assert read(*received(*(temporary, SERVES, START) * 4)).stops == 0
+    assert read(*received(*(temporary, SERVES, START, SERVES) * 4)).stops == 3
+
+
+@pytest.mark.parametrize(("life", "stops"), [((SERVES, SIGNAL), 3), ((SERVES, FATAL), 0), ((SIGNAL,), 0)])
+def test_removed_containers_count_only_if_the_remaining_one_was_stopped_while_it_served(life, stops):
+    old = received(REMOVED, age=400)
+    assert read(*old, *received(REMOVED, REMOVED, START, *life, START, SERVES)).stops == stops
+
+
+def test_only_the_stops_after_a_cleaned_run_count():
+    lives = received(*(START, SERVES, SIGNAL) * 4, START)
+    assert read(*lives, NEXT_LOG, *received(RUN_ENDED, age=190.5)).stops == 1
 
 
 def test_a_warning_before_the_first_start_shows_no_stop():

@@ -32,7 +32,7 @@ def rancher_advice(survey: Survey, node: NodeFacts, container: Container) -> str
     hand = hand_of(survey.fleet, node)
     if node.status is not None or container.data_path is None or node.data is None or not node.data.has_member:
         return ""
-    if node.log is not None and not node.damage and not current_error(node):
+    if node.log is not None and not node.damage and (node.wrapper_failed or not current_error(node)):
         if container.running:
             return _("`{logs}` shows why", logs=OnHost(survey.fleet, node.host, hand.logs(container.name)))
         return suggest("`{start}`", start=OnHost(survey.fleet, node.host, manual.start(hand, container.name)))
