@@ -141,7 +141,9 @@ def _for_distribution(within: str, options: RecoverOptions, reseeding: ReseedSpe
                 within=within,
                 reasons=join_reasons(reseeding),
             ),
-            hint=_("fix that, then run the same command again; or restore a snapshot: `fleetrecover snapshot list`"),
+            hint=_(
+                "remove each of these obstacles and run the same command again, or see `fleetrecover snapshot list`"
+            ),
         )
     return Method(
         RESEED, _("{within}'s servers manage their own membership, so each gets a copy of the data", within=within)
