@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import heapq
 import re
+from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from fleetrecover.etcd.output import LogLevel, LogRecord, plain_line, read_logs
 
@@ -23,12 +24,32 @@ _ELECTION = "(elected leader [0-9a-f]+|changed leader from [0-9a-f]+ to [0-9a-f]
 _SLOW_FLUSH = "slow fdatasync|sync duration of"
 _FATAL = '"level":"(fatal|panic)"| C [|] |panic: |fatal error: | level=fatal |FATAL] |(^| )F[0-9]+ [0-9]+:'
 EVENTS = f"{_START}|{_SERVES}|{_SIGNAL}|{_ELECTION}|{_SLOW_FLUSH}|{_FATAL}|{REMOVED}|{RUN_ENDED}"
-WARNINGS = '"level":"(warn|error)"| [WE] [|] '
+WARNINGS = '"level":"(warn|error)"| [WE] [|] |rejected connection.*tls: '
 """Extended regular expressions for the lines that `read_symptoms` needs, in JSON logs and in capnslog (before 3.5)."""
 
 _SLOW_REQUEST = re.compile("took too long|took too much time|overloaded|timed out waiting|request timed out")
 _DURATION = re.compile(r'(?:"took":"|sync duration of )(?:(\d{1,4})m(?=\d))?(\d{1,4}(?:\.\d+)?)s')
 _MOST_WARNINGS = 3
+_REJECTED = re.compile(
+    r'rejected connection.*?(?:from |"remote-addr":)"\[?(?P<address>[0-9a-f.:]+)\]?:\d+"'
+    r'.*?error(?: |":)"(?P<error>(?:remote error: )?tls: (?:[^"\\]|\\.)*)'
+)
+"""A failed TLS handshake. A check of the port, such as our own, ends with EOF instead."""
+_OTHER_CLUSTER = "cluster ID mismatch"
+_REJECTIONS, _REJECTION_WINDOW = 5, 60.0
+"""So many rejections within so many seconds are no single attempt. A peer tries several times a second."""
+
+
+@dataclass(frozen=True)
+class Rejection:
+    """A host whose connections a member keeps rejecting. For a request from another cluster, etcd logs no `address`.
+
+    Only newer versions say whether it was `on_peer_port`. Otherwise the host may be a client.
+    """
+
+    address: str
+    error: str
+    on_peer_port: bool
 
 
 @dataclass(frozen=True)
@@ -48,6 +69,7 @@ class Symptoms:
     elected_ago: int = 0
     is_slow: bool = False
     warnings: tuple[str, ...] = ()
+    rejections: tuple[Rejection, ...] = field(default=(), kw_only=True)
 
 
 def read_symptoms(log: str, now: float, utc_offset: int = 0, *, running: bool = True) -> Symptoms:
@@ -72,6 +94,7 @@ def read_symptoms(log: str, now: float, utc_offset: int = 0, *, running: bool = 
         elections=len(elections),
         elected_ago=round(min(elections, default=0)),
         is_slow=any(_SLOW_REQUEST.search(line) for line in recent),
+        rejections=_rejections(dated),
         warnings=_last_warnings([record for __, record in dated]),
     )
 
@@ -123,6 +146,21 @@ def _stops(dated: Sequence[tuple[float, LogRecord]], *, running: bool) -> tuple[
         stops, signalled = stops + 1, False
     # The containers whose logs are gone are taken to have ended like those whose logs are left.
     return (stops + removed if stops else 0), signalled
+
+
+def _rejections(dated: Sequence[tuple[float, LogRecord]]) -> tuple[Rejection, ...]:
+    """Return the hosts that were rejected again and again in the last minute, and since our last run."""
+    counts = Counter[Rejection]()
+    for age, record in dated:
+        if age >= _REJECTION_WINDOW or record.text == RUN_ENDED:
+            counts.clear()
+        elif found := _REJECTED.search(record.text):
+            # An expired certificate's error goes on with the current time.
+            error = found["error"].replace('\\"', "").partition(": current time")[0][:160]
+            counts[Rejection(found["address"], error, on_peer_port="on peer endpoint" in record.text)] += 1
+        elif _OTHER_CLUSTER in record.text:
+            counts[Rejection("", _OTHER_CLUSTER, on_peer_port=True)] += 1
+    return tuple(each for each, count in counts.items() if count >= _REJECTIONS)
 
 
 def _last_warnings(records: Sequence[LogRecord]) -> tuple[str, ...]:
