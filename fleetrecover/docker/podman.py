@@ -65,7 +65,7 @@ def refuse_supervised(container: Mapping[str, Any]) -> None:
     if said:
         raise Unsupported(
             _("a systemd unit ({details}) recreates this container at every start", details=joined(", ", said)),
-            hint=_("`systemctl cat` shows the unit; `fleetrecover recover` works with it as it is"),
+            hint=_("the unit's file has the command; `fleetrecover recover` works with it as it is"),
         )
 
 

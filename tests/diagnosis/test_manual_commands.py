@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.diagnosis.advice import on_host, set_aside, to_restore, undo_first_advice
+from fleetrecover.diagnosis.advice import on_host, set_aside, to_get_image, to_restore, undo_first_advice
 from fleetrecover.facts import DataDir, RunDir, RunManifest
 from fleetrecover.model import Fleet, Host, SshSettings
 from fleetrecover.runtime import containers, static_pod, systemd
@@ -92,3 +92,8 @@ def test_a_directory_with_a_space_is_copied_as_one_word(hand) -> None:
 )
 def test_with_sudo_every_part_of_a_command_runs_as_root(command: str, remote: str) -> None:
     assert shlex.split(on_host(Fleet("prod", (), SshSettings(sudo=True)), HOST, command))[-1] == remote
+
+
+def test_a_service_is_told_in_words_to_install_its_binaries() -> None:
+    there = replace(node(1), host=replace(HOST, runtime="systemd"))
+    assert to_get_image(survey(there), there, "/opt/bin/etcd:v3.5.9") == "install etcd 3.5.9 in /opt/bin on etcd1"

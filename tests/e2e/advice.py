@@ -6,7 +6,7 @@ import os
 import re
 import secrets
 import shlex
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
 from fleetrecover.lab import Lab
@@ -18,6 +18,7 @@ T = TypeVar("T")
 ACCOUNT = "oncall"
 PASSWORD = secrets.token_hex(12)
 SUDO_PROMPT = r"\[sudo\] password for \S+: "
+_PAGER = r"(?:\(END\)|lines \d+-\d+).*"
 
 _ADD_ACCOUNT = f"""set -e
 id {ACCOUNT} || useradd --create-home --shell /bin/bash {ACCOUNT}
@@ -53,14 +54,30 @@ def with_sudo_password(lab: Lab, tool: Tool) -> tuple[Lab, Tool]:
     return lab, _ToolWithPassword(inventory, tool.state)
 
 
-def types(*_kinds: Callable[..., object]) -> Callable[[T], T]:
-    """Declare the functions of `runtime.manual` whose commands a lab test types. `tests/runtime/test_manual.py` reads it."""
+def types(*_commands: Callable[..., object] | str) -> Callable[[T], T]:
+    """Declare the commands that a lab test types, as `tests/advised.py` lists them: by function, or by their text."""
     return lambda test: test
+
+
+def _findings(tool: Tool, command: str) -> list[dict[str, Any]]:
+    document = tool.run(command, "--json").document
+    parts = document["checks"] if command == "check" else [document]
+    return [each for part in parts for each in part["findings"]]
 
 
 def finding(tool: Tool, code: str, command: str = "diagnose") -> dict[str, Any] | None:
     """Return the first finding with that code."""
-    return next((each for each in tool.run(command, "--json").document["findings"] if each["code"] == code), None)
+    return next((each for each in _findings(tool, command) if each["code"] == code), None)
+
+
+def advice_for(tool: Tool, code: str, command: str = "diagnose") -> str:
+    """Wait until the finding with that code has advice, and return it. A runtime takes a moment to show a change."""
+    for _ in range(8):
+        findings = _findings(tool, command)
+        for each in findings:
+            if each["code"] == code and each["advice"]:
+                return each["advice"]
+    raise AssertionError(f"no advice for {code}: {findings}")
 
 
 def quoted(text: str) -> list[str]:
@@ -68,11 +85,18 @@ def quoted(text: str) -> list[str]:
     return re.findall(r"`([^`]+)`", " ".join(text.split()))
 
 
-def type_line(line: str) -> Session:
+def type_line(line: str, answers: Mapping[str, str] | None = None) -> Session:
     """Type a line on a terminal of this machine, and answer sudo. A loop ends at the first host on which it fails."""
     print(f"$ {line}")
     env = {"PATH": os.environ["PATH"], "TERM": "xterm"}
-    return on_terminal(["bash", "-e", "-o", "pipefail", "-c", line], {SUDO_PROMPT: f"{PASSWORD}\n"}, env=env, cwd="/")
+    keys = {SUDO_PROMPT: f"{PASSWORD}\n", _PAGER: "q", **(answers or {})}
+    return on_terminal(["bash", "-e", "-o", "pipefail", "-c", line], keys, env=env, cwd="/")
+
+
+def type_on(lab: Lab, host: str, line: str, user: str = ACCOUNT) -> Session:
+    """Log in to a host and type a line there, for advice that says to."""
+    login = f"-i {lab.directory}/id_ed25519 -o UserKnownHostsFile={lab.directory}/known_hosts"
+    return type_line(f"ssh -t {login} {user}@{lab.host(host).address} {shlex.quote(line)}")
 
 
 def type_lines(text: str, **placeholders: str) -> str:
@@ -84,6 +108,7 @@ def type_lines(text: str, **placeholders: str) -> str:
         typed = re.sub(r"\b[A-Z]{3,}\b", lambda word: placeholders.get(word[0], word[0]), line)
         done = type_line(typed)
         assert done.code == 0, f"{typed}\n{done.text}"
+        assert ACCOUNT not in typed or SUDO_PROMPT in done.asked, f"sudo did not ask: {typed}"
         printed += done.text
     return printed
 

@@ -5,14 +5,14 @@ from __future__ import annotations
 import os
 import re
 import shlex
-import subprocess
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import pytest
 
 from fleetrecover.lab import Lab
 from tests import forked
+from tests.e2e.advice import ACCOUNT, PASSWORD, add_account, type_line
 from tests.terminal import commands_in
 
 
@@ -39,6 +39,12 @@ class Screen:
 class Newcomer:
     lab: Lab
     home: Path
+    user: str = "root"
+
+    def with_sudo_password(self):
+        """Return the same operator with an account whose sudo asks for a password."""
+        add_account(self.lab)
+        return replace(self, user=ACCOUNT)
 
     def type(self, line):
         config = self.home / "ssh_config"
@@ -51,17 +57,19 @@ class Newcomer:
             if words[0] == "recover":
                 words += ["--yes", "prod"]
             settings = {"FLEETRECOVER_SSH_CONFIG": str(config), "FLEETRECOVER_STATE": str(self.home / "state")}
+            if self.user == ACCOUNT:
+                settings["FLEETRECOVER_SUDO_PASSWORD"] = PASSWORD
             code, out, err = forked.run(words, os.environ | settings, self.home, 900)
-        else:
-            script = f'set -e; ssh() {{ command ssh -n -F {shlex.quote(str(config))} "$@"; }}; {line}'
-            done = subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=False)
-            code, out, err = done.returncode, done.stdout, done.stderr
-        print(f"$ {line}\n{err}{out}[exit {code}]\n", flush=True)
-        return Screen(code, err + out)
+            print(f"$ {line}\n{err}{out}[exit {code}]\n", flush=True)
+            return Screen(code, err + out)
+        done = type_line(f'ssh() {{ command ssh -F {shlex.quote(str(config))} "$@"; }}; {line}')
+        return Screen(done.code, done.text)
 
     def begin(self, address=None):
         """Run `init` and the command that it prints."""
-        first = self.type(f"fleetrecover init --from root@{address or self.lab.hosts[0].address} --cluster prod")
+        login = f"{self.user}@{address or self.lab.hosts[0].address}"
+        sudo = "" if self.user == "root" else " --sudo"
+        first = self.type(f"fleetrecover init --from {login} --cluster prod{sudo}")
         assert first.code == 0
         [line] = first.commands
         return self.type(line)

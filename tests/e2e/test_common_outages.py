@@ -81,6 +81,7 @@ def test_peers_behind_a_firewall(fleet, tmp_path, target):
 @types(manual.start_unit)
 def test_a_kubelet_that_fails_is_masked_or_is_stopped(newcomer):
     lab, operator = newcomer(1, "3.5.16", **KUBEADM)
+    operator = operator.with_sudo_password()
     keys = with_a_past(lab)
     lab.shell("etcd1", "mv /var/lib/kubelet/config.yaml /root/; systemctl restart kubelet")
     lab.kill_etcd("etcd1")
@@ -290,6 +291,7 @@ def issue_by_kubeadm(lab, seconds):
 @pytest.mark.parametrize("seconds", [pytest.param(45, id="while-running"), pytest.param(-3600, id="while-powered-off")])
 def test_kubeadms_certificates_expire(newcomer, seconds):
     lab, operator = newcomer(1, "3.5.16", **KUBEADM)
+    operator = operator.with_sudo_password()
     keys = with_a_past(lab)
     workload.deploy(lab, "before")
     end = issue_by_kubeadm(lab, seconds)

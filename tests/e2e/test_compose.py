@@ -9,6 +9,7 @@ import pytest
 from fleetrecover.lab import rke
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import manual
+from fleetrecover.runtime.containers import ContainerManualCommands
 from tests.e2e.advice import quoted, types
 from tests.e2e.newcomer import newcomer_fixture  # noqa: F401 - pytest finds the fixture by its name
 
@@ -124,9 +125,10 @@ def test_what_needs_no_change_to_a_scripted_container_works(newcomer, home, volu
     assert "in no mount" not in operator.type("fleetrecover diagnose").text
 
 
-@types(manual.start)
+@types(manual.start, ContainerManualCommands.start)
 def test_a_refusal_for_a_script_names_the_fault_first_and_the_way_out(newcomer):
     lab, operator = bare_host(newcomer, "3.4.23")
+    operator = operator.with_sudo_password()
     image = scripted_image(lab, "/opt/bitnami", "/bitnami/etcd/data")
     run_scripted(lab, "/bitnami/etcd", image)
     write(lab)

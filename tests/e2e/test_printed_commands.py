@@ -17,6 +17,8 @@ from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab import Lab, breaks, rke, systemd
 from fleetrecover.remote import open_transport
 from fleetrecover.runtime import manual
+from fleetrecover.runtime.containers import ContainerManualCommands
+from fleetrecover.runtime.static_pod import PodManualCommands
 from fleetrecover.survey.collect import take_survey
 from tests.e2e.advice import finding, follow, quoted, type_lines, types, with_sudo_password
 from tests.e2e.conftest import ELECTION, Fleet
@@ -39,6 +41,8 @@ def run_etcd(lab: Lab, name: str, *swaps: tuple[str, str]) -> None:
 
 
 @types(manual.stop, manual.set_autostart, manual.rename, manual.remove, manual.switch_cron)
+@types(ContainerManualCommands.autostart, ContainerManualCommands.no_autostart)
+@types(ContainerManualCommands.rename, ContainerManualCommands.remove)
 def test_commands_for_containers_and_cron_leave_one_etcd_that_starts_by_itself(fleet: Fleet) -> None:
     lab, tool = with_sudo_password(*fleet(1))
     keys = lab.client().fill("/k/", 5)
@@ -67,7 +71,7 @@ def test_commands_for_containers_and_cron_leave_one_etcd_that_starts_by_itself(f
     assert_whole(lab, tool, keys)
 
 
-@types(manual.copy_out)
+@types(manual.copy_out, ContainerManualCommands.copy_out)
 def test_data_inside_a_container_is_saved_before_anything_stops_it(fleet: Fleet) -> None:
     lab, tool = with_sudo_password(*fleet(1))
     lab.shell("etcd1", "docker rm -f etcd")
@@ -82,7 +86,7 @@ def test_data_inside_a_container_is_saved_before_anything_stops_it(fleet: Fleet)
     assert_whole(lab, tool, keys)
 
 
-@types(manual.copy_out)
+@types(PodManualCommands.copy_out)
 def test_data_inside_a_pod_is_saved_before_the_kubelet_deletes_it(fleet: Fleet) -> None:
     lab, tool = with_sudo_password(*fleet(1, "3.5.16", runtime="static-pod"))
     keys = {f"/k/{n}": "v" for n in range(20)}
@@ -103,7 +107,7 @@ def test_data_inside_a_pod_is_saved_before_the_kubelet_deletes_it(fleet: Fleet) 
     assert_whole(lab, tool, keys)
 
 
-@types(manual.pull_image)
+@types(manual.pull_image, ContainerManualCommands.get_image)
 def test_a_container_is_built_from_an_image_that_has_to_be_pulled(fleet: Fleet) -> None:
     lab, tool = with_sudo_password(*fleet(1))
     keys, image = lab.client().fill("/k/", 5), f"127.0.0.1:5000/etcd:v{lab.version}"
@@ -123,7 +127,6 @@ def test_a_container_is_built_from_an_image_that_has_to_be_pulled(fleet: Fleet) 
     assert_whole(lab, tool, keys)
 
 
-@types(manual.rke_rotate_certificates)
 def test_rotating_certificates_as_rke_does_ends_an_outage_from_an_expired_one(fleet: Fleet) -> None:
     lab, tool = with_sudo_password(*fleet(1))
     keys, file = lab.client().fill("/k/", 5), lab.host("etcd1").path(f"{SSL}/{lab.state.hosts[0].certificate}.pem")
@@ -221,7 +224,6 @@ def test_a_copied_disk_is_moved_away_and_a_reinstalled_host_gets_its_certificate
     assert_whole(lab, tool, keys)
 
 
-@types(manual.rke_up)
 def test_hosts_that_a_recovery_leaves_out_come_back_through_rke_as_advised(fleet: Fleet) -> None:
     lab, tool = with_sudo_password(*fleet(3))
     keys, lost = lose_two(lab), lab.state.hosts[1:]

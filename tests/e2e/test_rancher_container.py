@@ -154,6 +154,7 @@ def test_nospace_is_cleared_and_a_snapshot_saved_without_a_restart(newcomer, tag
 )
 def test_damaged_files_are_named_and_recovered_by_the_printed_steps(newcomer, tags, data, damaged):
     rancher, operator = install(newcomer, *tags)
+    operator = operator.with_sudo_password()
     member = f"{VOLUME}/{data}/member"
     damage = f"dd if=/dev/zero of={member}/snap/db bs=4096 count=2 conv=notrunc"
     if damaged == "WAL":

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import re
-import subprocess
 
 import pytest
 
 from benchmarks.faulty import Point
 from fleetrecover.runtime import manual
-from tests.e2e.advice import types
+from tests.e2e.advice import type_lines, types, with_sudo_password
 from tests.e2e.conftest import Fleet
 from tests.e2e.faults import killed
 from tests.e2e.snapshots import content
@@ -20,7 +19,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.slow]
 @types(manual.install_staged)
 def test_the_survivor_burns_when_the_others_have_its_data_beside_their_own(fleet: Fleet) -> None:
     """Two disks are lost, and the third while its data is being given to them: nothing is lost all the same."""
-    lab, tool = fleet(3)
+    lab, tool = with_sudo_password(*fleet(3))
     lab.client().fill("/k/", 200, 200)
     for host in lab.hosts:
         lab.shell(host.name, "docker kill etcd")
@@ -35,8 +34,7 @@ def test_the_survivor_burns_when_the_others_have_its_data_beside_their_own(fleet
     assert ready.code == 12, ready.err
     lines = re.findall(r"`(ssh [^`]+)`", " ".join(ready.err.split()))
     assert len(lines) == 2, ready.err
-    for line in lines:
-        subprocess.run(["sh", "-c", line], check=True, capture_output=True, stdin=subprocess.DEVNULL)
+    type_lines(ready.err)
     done = tool.run("recover", "--yes", lab.name, "--dead", "etcd1")
     assert done.code == 10, done.err
     assert len(content(lab, "etcd2")) == len(content(lab, "etcd3")) == 200

@@ -6,7 +6,7 @@ import pytest
 
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import manual
-from tests.e2e.advice import finding, type_lines, types
+from tests.e2e.advice import finding, type_lines, types, with_sudo_password
 from tests.e2e.newcomer import newcomer_fixture  # noqa: F401 - a fixture
 from tests.e2e.outages import assert_whole
 from tests.e2e.test_data_directories import as_user
@@ -56,7 +56,7 @@ def test_a_member_that_keeps_being_stopped_is_not_called_recovered(newcomer, nod
 @types(manual.change_owner)
 @pytest.mark.parametrize("version", ["3.4.23", "3.5.16"])
 def test_data_of_the_wrong_owner_gets_the_chown_that_cures_it(fleet, version):
-    lab, tool = fleet(3, version)
+    lab, tool = with_sudo_password(*fleet(3, version))
     written = lab.client().fill("/before/", 50)
     as_user(lab, "etcd3")
     lab.wait_healthy()

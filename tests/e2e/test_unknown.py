@@ -10,7 +10,7 @@ import pytest
 from fleetrecover.commands.node_programs import PROGRAMS, Need
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import manual
-from tests.e2e.advice import finding, type_lines, types
+from tests.e2e.advice import finding, type_lines, types, with_sudo_password
 from tests.e2e.outages import assert_whole
 from tests.e2e.scenes import image_on
 from tests.e2e.tool import restart_policy
@@ -133,7 +133,7 @@ def on_a_disk_of_fstab(lab, name):
 @types(manual.mount)
 @pytest.mark.parametrize("given_up", [False, True])
 def test_unmounted_disks_block_until_they_are_mounted_or_given_up(fleet, given_up):
-    lab, tool = fleet(3)
+    lab, tool = with_sudo_password(*fleet(3))
     with on_a_disk_of_fstab(lab, "etcd2"), on_a_disk_of_fstab(lab, "etcd3"):
         early = lab.client().fill("/early/", 50)
         lab.shell("etcd1", "docker stop etcd")
@@ -153,9 +153,29 @@ def test_unmounted_disks_block_until_they_are_mounted_or_given_up(fleet, given_u
 
 
 @pytest.mark.slow
+def test_members_that_run_without_a_disk_of_fstab_are_started_and_reseeded_on_their_data(fleet):
+    lab, tool = fleet(3)
+    written = lab.client().fill("/before/", 50)
+    try:
+        for host in lab.hosts:
+            lab.shell(host.name, f"echo '/dev/gone {DATA} ext4 nofail 0 0' >>/etc/fstab")
+        serving = tool.run("diagnose")
+        assert (serving.code, "last written at" in " ".join(serving.out.split())) == (0, True)
+        assert "docker stop" not in serving.out
+        for more in ((), ("--survivor", "etcd1")):
+            for host in lab.hosts:
+                lab.shell(host.name, "docker stop -t 2 etcd")
+            assert tool.recover(lab.name, *more).code == 0
+    finally:
+        for host in lab.hosts:
+            lab.shell(host.name, "sed -i '/^.dev.gone /d' /etc/fstab")
+    assert_whole(lab, tool, written)
+
+
+@pytest.mark.slow
 @types(manual.make_directory)
 def test_data_behind_a_dangling_link_is_given_up_by_the_printed_command(fleet):
-    lab, tool = fleet(3)
+    lab, tool = with_sudo_password(*fleet(3))
     written = lab.client().fill("/before/", 50)
     lab.shell("etcd3", f"docker stop etcd; rm -rf {DATA}; ln -s /opt/gone/etcd {DATA}")
     try:
