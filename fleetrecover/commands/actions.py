@@ -28,7 +28,7 @@ from fleetrecover.commands.codes import (
     REFUSALS,
     STILL_RUNNING,
 )
-from fleetrecover.commands.paths import RunPaths
+from fleetrecover.commands.paths import LAST_CLEANED_RUN, RunPaths
 from fleetrecover.commands.shell import copied, flush_file, flush_tree, octal, quote, synced, write_file
 from fleetrecover.commands.space import kib_for, unless_free
 from fleetrecover.etcd.log import Append
@@ -546,6 +546,8 @@ def remove_run(paths: RunPaths) -> Action:
         "remove-run",
         [
             f"[ -d {root} ] || exit 0",
+            # Only root can write there, and a failure must not keep the backups on the disk.
+            f"[ {LAST_CLEANED_RUN} -nt {root} ] || touch -r {root} {LAST_CLEANED_RUN} 2>/dev/null || true",
             *wal_dir.removed(paths),
             f"for link in {quote(paths.at('original'))} {quote(paths.at('original-elsewhere'))}; do",
             '  [ -L "$link" ] || continue',
