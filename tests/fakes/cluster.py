@@ -77,6 +77,7 @@ class Cluster:
             ),
             "container-state": lambda _, command: self.engines[host].state(self._words(command, "container")[0]),
             "container-logs": lambda *_: self.told.get(host, "I | etcdmain: it goes on"),
+            "etcd-activity": lambda *_: "0",
             "remove-container": lambda *_: "",
             "data-dir": lambda *_: "",
             "still-held": lambda *_: "",
