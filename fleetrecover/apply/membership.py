@@ -404,6 +404,7 @@ def retry_change(driver: Driver, policy: Policy, work: Callable[[], Any], done: 
     first.
     """
 
+    policy = policy.stretched(driver.survey.fleet.ssh.stretch)
     begun, told, refused = driver.clock(), driver.clock(), True
 
     def attempt() -> None:
