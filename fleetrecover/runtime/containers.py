@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any, Literal
 
 from fleetrecover._compat import keep_old_names
@@ -134,6 +134,7 @@ class Containers(ContainerDefinitions):
 
     cli: str = "docker"
     has_login: bool = False
+    stretch: float = field(default=1.0, kw_only=True)  # for etcdctl's timeouts
 
     @property
     def name(self) -> str:

@@ -19,16 +19,18 @@ def _containers(fleet: Fleet, host: Host | None) -> Runtime:
     if kind not in KINDS or kind == fleet.etcd.runtime:
         # `[etcd] cli` applies only to the cluster-wide runtime.
         return Containers(
-            "podman" if kind == "podman" and fleet.etcd.cli == "docker" else fleet.etcd.cli, bool(fleet.etcd.user)
+            "podman" if kind == "podman" and fleet.etcd.cli == "docker" else fleet.etcd.cli,
+            bool(fleet.etcd.user),
+            stretch=fleet.ssh.stretch,
         )
-    return Containers(kind, bool(fleet.etcd.user))
+    return Containers(kind, bool(fleet.etcd.user), stretch=fleet.ssh.stretch)
 
 
 KINDS: dict[str, Callable[[Fleet, Host | None], Runtime]] = {
     "docker": _containers,
     "podman": _containers,
-    "static-pod": lambda fleet, _: StaticPods(has_login=bool(fleet.etcd.user)),
-    "systemd": lambda fleet, _: Systemd(has_login=bool(fleet.etcd.user)),
+    "static-pod": lambda fleet, _: StaticPods(has_login=bool(fleet.etcd.user), stretch=fleet.ssh.stretch),
+    "systemd": lambda fleet, _: Systemd(has_login=bool(fleet.etcd.user), stretch=fleet.ssh.stretch),
 }
 """The supported runtimes by inventory name. Each factory takes a host, or None for the cluster's default."""
 

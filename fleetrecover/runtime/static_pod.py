@@ -162,6 +162,7 @@ class StaticPods(ContainerDefinitions):
     cli: str = pods.CLI
     name: str = "static-pod"
     has_login: bool = False
+    stretch: float = field(default=1.0, kw_only=True)  # for etcdctl's timeouts
 
     @property
     def hand(self) -> PodManualCommands:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from fleetrecover._compat import keep_old_names
 from fleetrecover.commands import programs, services
@@ -128,6 +128,7 @@ class Systemd(ServiceDefinitions):
     """The systemd runtime. A definition is a `UnitSpec`, and an image is a binary's path with its version."""
 
     has_login: bool = False
+    stretch: float = field(default=1.0, kw_only=True)  # for etcdctl's timeouts
 
     @property
     def name(self) -> str:

@@ -51,7 +51,7 @@ from fleetrecover.runtime import (
 CONNECTION_ERRORS = (
     *(
         FindingType(kind, Severity.ERROR, "{problem}", check="login", degrades=False)
-        for kind in ("unreachable", "login", "host-key", "sudo")
+        for kind in ("unreachable", "not-ready", "login", "host-key", "sudo")
     ),
     *(
         FindingType(kind, Severity.ERROR, "{problem}", check="login")
