@@ -42,10 +42,10 @@ from fleetrecover.errors import (
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import Container, Survey
 from fleetrecover.language import _, formatted, joined
-from fleetrecover.model import Command, Host, Result, Transport
+from fleetrecover.model import WAIT_LONGER, Command, Host, Result, Transport
 from fleetrecover.records.journal import Journal
 from fleetrecover.records.results import StepResult
-from fleetrecover.remote import FENCE_POLICY, RECONNECT_POLICY, fan_out
+from fleetrecover.remote import FENCE_POLICY, RECONNECT_POLICY, Policy, fan_out
 from fleetrecover.runtime import Runtime, runtime_of
 from fleetrecover.survey.reader import NodeReader, ReadCache
 from fleetrecover.survey.wal import read_remote_log
@@ -201,9 +201,14 @@ class Driver:
         """Return the host of that name."""
         return self.survey.fleet.host(name)
 
-    def reader(self, name: str) -> NodeReader:
-        """Return a reader for that node."""
-        return NodeReader(self.host(name), self.transport)
+    def reader(self, name: str, *, waits: bool = True) -> NodeReader:
+        """Return a reader that waits for the node if it is lost. A poll passes `waits=False`, and has its own limit."""
+        return NodeReader(self.host(name), self.transport, policy=self.reconnect if waits else None)
+
+    @property
+    def reconnect(self) -> Policy:
+        """The policy that waits for a lost node, long enough for a reboot."""
+        return RECONNECT_POLICY.stretched(self.survey.fleet.ssh.stretch).with_sleep(self.sleep, self.clock)
 
     def read(self, node: str, probe: Probe[T]) -> T:
         """Run one probe, with retries if the connection fails."""
@@ -212,7 +217,7 @@ class Driver:
     def try_read(self, node: str, probe: Probe[T]) -> T | None:
         """Run one probe; return None if it fails or its output cannot be parsed."""
         try:
-            return self.read(node, probe)
+            return self.reader(node, waits=False).read(probe)
         except (FormatError, RemoteError):
             return None
 
@@ -282,8 +287,9 @@ class Driver:
                     _(
                         "{command} did not finish on the node within {timeout:.0f} s",
                         command=command.name,
-                        timeout=command.timeout,
+                        timeout=command.timeout * self.survey.fleet.ssh.stretch,
                     ),
+                    hint=WAIT_LONGER,
                 )
             return result
 
@@ -353,7 +359,7 @@ class Driver:
                 "{node}: {reason}; re-checking the node before continuing (timeout {total:.0f} s)",
                 node=step.node,
                 reason=error.reason,
-                total=RECONNECT_POLICY.tries.total,
+                total=self.reconnect.tries.total,
             )
         )
 
@@ -364,7 +370,7 @@ class Driver:
         and checked. Raises OutcomeUnknown if the script outlasts its timeout.
         """
         begun, told, busy = self.clock(), 0.0, busy_with(result)
-        deadline = begun + busy.seconds if busy is not None else begun
+        deadline = begun + busy.seconds * self.survey.fleet.ssh.stretch if busy is not None else begun
         while busy is not None:
             now = self.clock()
             if now >= deadline:
@@ -396,7 +402,7 @@ class Driver:
 
     def retry(self, work: Callable[[], T]) -> T:
         """Retry repeatable work until the node responds again, for a bounded time."""
-        return RECONNECT_POLICY.with_sleep(self.sleep, self.clock).run(work)
+        return self.reconnect.run(work)
 
     def push(
         self,
@@ -413,7 +419,7 @@ class Driver:
             with open_it() as content:
                 result = self.transport.upload(self.host(step.node), command, content, told)
             if result.exit_code in MAY_RUN_STILL:
-                raise OutcomeUnknown(step.node, _("{command} timed out", command=command.name))
+                raise OutcomeUnknown(step.node, _("{command} timed out", command=command.name), hint=WAIT_LONGER)
             return result
 
         return self.judge(step, command, self.retry(attempt))

@@ -189,7 +189,7 @@ def await_api_server(driver: Driver, step: s.AwaitApiServer) -> str:
     server = wait_until(
         responding,
         what=_("the API server to be ready"),
-        timeout=limits.SERVER,
+        timeout=limits.SERVER * driver.survey.fleet.ssh.stretch,
         host=step.node,
         logs=ssh_command(driver, step.node, "tail -n 20 /var/log/pods/kube-system_kube-apiserver*/*/*.log"),
         sleep=driver.sleep,

@@ -47,6 +47,7 @@ from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.repair import has_forgotten_entries
 from fleetrecover.planning.units import HOLD
 from fleetrecover.records.results import RecoveryReport, StepResult
+from fleetrecover.remote import RECONNECT_POLICY
 from fleetrecover.steps import AssemblePair, DisarmAlarm, FinishRun, FreeSpace, Stage, Step
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kubernetes import await_servers, query_control_plane
@@ -247,6 +248,9 @@ class RecoveryRun:
 
     def plan_again(self, plan: Plan) -> tuple[Survey, Diagnosis, Plan | None]:
         """Survey and plan again during the run. A refusal becomes StoppedPartWay, because nodes have changed."""
+        # A host of the plan that is lost now may be rebooting. One that has failed was waited for already.
+        reconnect = RECONNECT_POLICY.stretched(self.env.fleet.ssh.stretch).with_sleep(self.env.sleep, self.env.clock)
+        self.env.memory.awaited = {step.node: reconnect for step in plan.steps if step.node not in self.failures}
         try:
             return look(self.env, self.options, run=plan.run)
         except (Undetermined, Refused) as error:
@@ -258,6 +262,8 @@ class RecoveryRun:
                 ),
                 hint=error.hint,
             ).after({}, undoable=plan.undoable) from error
+        finally:
+            self.env.memory.awaited = {}
 
     def apply(self, driver: Driver, plan: Plan) -> None:
         """Run the stages in order. A host that has failed is left alone, and the others continue."""

@@ -218,6 +218,7 @@ def test_a_wait_in_vain_says_what_each_member_says_the_reason_first(tmp_path: Pa
         name: {
             "container-state": b'[{"State": {"Status": "restarting"}}]',
             "container-logs": text,
+            "etcd-activity": "0",
             "endpoint-status": failed(1, "context deadline exceeded"),
         }
         for name, text in said.items()
