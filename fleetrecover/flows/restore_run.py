@@ -23,6 +23,7 @@ from fleetrecover.diagnosis.kubernetes import KubernetesHealth, judge_kubernetes
 from fleetrecover.diagnosis.suggestions import recover_from
 from fleetrecover.diagnosis.verification import Expectation, Verification, expectation
 from fleetrecover.errors import (
+    CommandFailed,
     FleetRecoverError,
     FormatError,
     RemoteError,
@@ -64,6 +65,18 @@ class RestoreReport:
         return replace(self.judgement, checks=(*self.judgement.checks, *self.kubernetes.checks))
 
 
+def _test_snapshot(driver: Driver, step: s.TrialBoot, *, auth: bool) -> str:
+    """Run the trial boot. A snapshot that etcd rejects would fail the same command again, so another is advised."""
+    try:
+        return trial_boot(driver, step, auth=auth)
+    except CommandFailed as error:
+        error.hint = error.hint or _(
+            "if the error is about the snapshot, undo this run and restore another one: `fleetrecover snapshot list`. "
+            "If it is about the host, remove its cause and run the same command again"
+        )
+        raise
+
+
 def _next(survey: Survey, seen: Survey, plan: RestorePlan) -> str:
     """Return what to do about the former members. RKE still lists those that the inventory does not."""
     missing = (*plan.left_out, *plan.dropped) if is_rke(seen) else tuple(plan.left_out)
@@ -101,7 +114,7 @@ class RestoreRun:
             self.means.sleep,
             self.means.clock,
             self.outcomes,
-            handlers={**RESTORE, s.SendSnapshot: send, s.TrialBoot: partial(trial_boot, auth=auth)},
+            handlers={**RESTORE, s.SendSnapshot: send, s.TrialBoot: partial(_test_snapshot, auth=auth)},
             refusals={**REFUSALS, **commands.REFUSALS},
         )
 

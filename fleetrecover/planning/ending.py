@@ -22,7 +22,17 @@ from fleetrecover.diagnosis.rules.reachability import Again
 from fleetrecover.diagnosis.rules.symptoms import INCURABLE, WRONG_OWNER
 from fleetrecover.diagnosis.suggestions import RECOVER, Rerun, suggest, with_dead
 from fleetrecover.diagnosis.verification import CheckResult
-from fleetrecover.errors import FleetRecoverError, OutcomeUnknown, Refused, RemoteError, Undetermined, Unreachable
+from fleetrecover.errors import (
+    FleetRecoverError,
+    HostKeyProblem,
+    LoginFailed,
+    OutcomeUnknown,
+    Refused,
+    RemoteError,
+    SudoFailed,
+    Undetermined,
+    Unreachable,
+)
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _, formatted, joined, ngettext, term
 from fleetrecover.language.message import Message, numbered, paragraphs
@@ -51,7 +61,8 @@ def ending(error: FleetRecoverError, last: LastLook, run: str) -> tuple[str, str
     advice = steps[0] if len(steps) == 1 else numbered(_("Left to do:"), steps)
     is_recorded = any(node.keep(run) is not None for node in last.survey.nodes)
     if error.undoable and is_recorded and can_undo(last.survey, run):
-        advice += _("; or roll back: `fleetrecover undo {run}` (the original data is preserved)", run=run)
+        back = _("Or roll back: `fleetrecover undo {run}` (the original data is preserved)", run=run)
+        advice = paragraphs([_("{sentence}.", sentence=advice) if len(steps) == 1 else advice, back])
     return message, advice
 
 
@@ -84,9 +95,13 @@ def _steps_after(error: FleetRecoverError, last: LastLook, run: str) -> list[str
         if host in away:
             continue
         cures = _cures(host, failure, last)
-        if not cures and last.refusal is None:
-            cures = [_without_cure(host, failure, run)]
         steps += cures
+        if last.refusal is not None:
+            continue
+        if isinstance(failure, (*_NO_ACCESS, OutcomeUnknown)):
+            steps.append(_("{host} responds again: run the same command again to resume", host=host))
+        elif not cures:
+            steps.append(_look_for_cause(host, run))
     lost = [node for name, node in away.items() if name in dict(failures)]
     if last.refusal is not None:
         advice = last.refusal.hint or _SEE_DIAGNOSIS
@@ -98,6 +113,7 @@ def _steps_after(error: FleetRecoverError, last: LastLook, run: str) -> list[str
     return list(dict.fromkeys(steps)) or [error.hint or _SEE_DIAGNOSIS]
 
 
+_NO_ACCESS = (Unreachable, HostKeyProblem, LoginFailed, SudoFailed)
 _SEE_DIAGNOSIS = _("`fleetrecover diagnose` shows the cause and the next step")
 
 
@@ -106,14 +122,12 @@ def _cures(host: str, failure: FleetRecoverError, last: LastLook) -> list[str]:
     causes = [each for each in last.findings if each.node == host and each.code in (*INCURABLE, WRONG_OWNER.code)]
     cures = [formatted("{} → {}", each.message, each.advice) for each in causes]
     # The advice for a lost connection is outdated, because the host has answered the last survey.
-    if failure.hint and not isinstance(failure, Unreachable):
+    if failure.hint and not isinstance(failure, _NO_ACCESS):
         cures.append(failure.hint)
     return cures
 
 
-def _without_cure(host: str, failure: FleetRecoverError, run: str) -> str:
-    if isinstance(failure, Unreachable | OutcomeUnknown):
-        return _("{host} responds again: run the same command again to resume", host=host)
+def _look_for_cause(host: str, run: str) -> str:
     return _(
         "look for the cause on {host}: `fleetrecover diagnose` checks the host, and `fleetrecover report {run} --html "
         "report.html` lists the commands that ran there. Once the cause is removed, run the same command again",

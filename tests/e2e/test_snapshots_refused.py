@@ -145,6 +145,8 @@ def test_what_does_not_belong_here_is_refused(fleet: Fleet, tmp_path: Path) -> N
     ran = attempt(str(tmp_path / "bad"))
     assert ran.code == 21, ran.err
     assert "Test the snapshot" in ran.err
+    assert "restore another one" in ran.err
+    assert "The cluster is available: " in ran.err
     containers = lab.shell("etcd1", "docker ps -a --format '{{.Names}} {{.State}}'").splitlines()
     assert containers == ["etcd running"], "the trial leaves nothing, and etcd was not touched"
     assert lab.client().count("/k/") == 200

@@ -10,7 +10,7 @@ import pytest
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.units import MADE_ANEW
-from fleetrecover.errors import CommandFailed, FleetRecoverError, Unreachable
+from fleetrecover.errors import CommandFailed, FleetRecoverError, OutcomeUnknown, Unreachable
 from fleetrecover.flows import restore, restore_run, session
 from fleetrecover.flows.recover import recover
 from fleetrecover.flows.undo import clean, undo
@@ -221,3 +221,9 @@ def test_a_host_that_serves_in_the_open_runs_container_is_not_said_to_have_none(
     fail_once(monkeypatch, s.RestorePolicy, blown)
     ending_of(world, command)
     assert "no-container" not in [each.code for each in say(world, "diagnose").diagnoses[0].findings]
+
+
+def test_after_a_timeout_the_ending_has_its_advice_and_the_way_to_resume(monkeypatch):
+    fail_once(monkeypatch, s.Join, lambda step: OutcomeUnknown(step.node, "timed out", hint="wait longer"))
+    hint = ending_of(*recovery(wiped, "n3")).hint
+    assert hint == "Left to do: (1) wait longer; (2) n3 responds again: run the same command again to resume."
