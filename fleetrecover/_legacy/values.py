@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-import re
 from dataclasses import dataclass
 from typing import TypeVar
 
 from fleetrecover import limits
-from fleetrecover.commands.base import Probe
 from fleetrecover.etcd import config as etcd_config
 from fleetrecover.etcd.config import EtcdConfig, Started, TlsFiles
-from fleetrecover.model import Command
 
 T = TypeVar("T")
 
@@ -31,10 +28,3 @@ def etcdctl_tls(spec: Started, config: EtcdConfig | None = None) -> TlsFiles | N
 def settings(spec: Started) -> dict[str, str]:
     """Return everything that a container gives to etcd, by the flag's name."""
     return etcd_config.settings(spec)
-
-
-def sudo_asks() -> Probe[bool]:
-    """Check whether sudo only lacks a password. Scripts run in the C locale, unlike the sudo that starts their shell."""
-    command = Command("sudo-asks", "sudo -n sh -c :\n", timeout=limits.PEEK, ok_codes=(0, 1))
-    # The second wording is that of sudo-rs.
-    return Probe(command, lambda result: bool(re.search("(password|authentication) is required", result.error_text)))

@@ -78,7 +78,7 @@ SUDO_WITH_PASSWORD = LoginShell(
 
 
 def sudo_asks() -> Probe[bool]:
-    """Check whether sudo only lacks a password. Scripts run in the C locale, unlike the sudo that starts their shell."""
+    """Check whether sudo only lacks a password. Kept for released programs: PAM may count it as a failed login."""
     command = Command("sudo-asks", "sudo -n sh -c :\n", timeout=limits.PEEK, ok_codes=(0, 1))
     # The second wording is that of sudo-rs.
     return Probe(command, lambda result: bool(re.search("(password|authentication) is required", result.error_text)))

@@ -261,6 +261,7 @@ def _probes() -> Iterator[Made]:
     yield "etcd_is_working", activity.etcd_is_working()
     yield "written", activity.written(SHELL_ODD)
     yield "is_root", login_shell.is_root()
+    yield "sudo_asks", login_shell.sudo_asks()
     yield "engine_offer", login_shell.engine_offer("docker")
 
 
