@@ -13,10 +13,10 @@ from fleetrecover import bounds, limits
 HEAD = """# Limits
 
 These are the limits that can end a command, generated from `fleetrecover/limits.py` and `fleetrecover/bounds.py`, which also
-have the internal ones. Only the connection timeout is configurable.
+have the internal ones. A larger [`connect_timeout`](ssh.md#slow-and-silent-hosts) lengthens the timeouts for nodes in proportion.
 """
 SHOWN = {
-    limits: "CONNECT AGENT NO_SIGN RECONNECT SEGMENT HASH STOP_GRACE COPY BYTES_A_SECOND LINE S3_SILENCE HEALTHY QUARANTINE "
+    limits: "CONNECT SESSION AGENT NO_SIGN RECONNECT SEGMENT HASH STOP_GRACE COPY BYTES_A_SECOND LINE S3_SILENCE HEALTHY QUARANTINE "
     "TRIAL AT_WORK JOINED MEMBER PROMOTE WATCH PAUSE_SILENCE",
     bounds: "ANSWER NOISE LOG COMPARED_DATABASE LOSS_NAMES DELETED_KEYS INVENTORY_FILE SOURCE_FILE SAVED_FILE FILE_DEPTH "
     "FILE_YAML_VALUES",
@@ -69,6 +69,8 @@ def docstring(node: ast.stmt | None) -> str:
 
 def told(name: str, value: object, module: ModuleType) -> str:
     """A value with its unit."""
+    if isinstance(value, limits.Tries):
+        return f"{value.total:g} s"
     if isinstance(value, tuple):
         return ", ".join(f"{each:g}" for each in value) + " s"
     if isinstance(value, int) and module is bounds:
