@@ -64,6 +64,8 @@ class GlobalOptions:
     """Set when running step by step through `fab`: the options that the next task needs."""
     dry_run: bool = field(default=False, kw_only=True)
     """Set by `fab --dry`: the command ends where it would ask for confirmation."""
+    trace_file: Path | None = field(default=None, kw_only=True)
+    trace: Lines = field(default_factory=lambda: Lines(say), kw_only=True)
     _consoles: dict[bool, Any] = field(default_factory=dict)
 
     @cached_property
@@ -152,20 +154,32 @@ def open_fleet(only: str | None = None) -> Iterator[tuple[Fleet, Transport]]:
 def connected(fleet: Fleet, asked: Sequence[str]) -> Iterator[Transport]:
     """Yield a transport that starts connecting to the hosts in `asked`, and that reports slow hosts."""
     from fleetrecover.cli.prompt import terminal_prompt
-    from fleetrecover.remote import open_transport
 
     sweep()
     settings.waits.verbose = settings.verbose
     settings.waits.watch()
     with terminal_prompt(settings.waits) as prompt:
         settings.credentials.prompt = prompt
-        inner = open_transport(fleet, [host for host in fleet.hosts if host.name in asked], settings.credentials)
+        inner = transport_to(fleet, settings.credentials, asked)
         transport = PatientTransport(inner, settings.waits, fleet.ssh.connect_timeout)
         try:
             with settings.view([host.name for host in fleet.hosts]):
                 yield transport
         finally:
             transport.close()
+
+
+def transport_to(fleet: Fleet, credentials: Credentials, asked: Sequence[str] = ()) -> Transport:
+    """Return a transport that starts connecting to the hosts in `asked`, and writes to `--trace`."""
+    from fleetrecover.remote import open_transport
+
+    hosts = [host for host in fleet.hosts if host.name in asked]
+    transport = open_transport(fleet, hosts, credentials)
+    if not settings.trace.heard:
+        return transport
+    from fleetrecover.report.trace import TracedTransport
+
+    return TracedTransport(transport, settings.trace, fleet)
 
 
 def print_json(document: dict[str, Any]) -> None:

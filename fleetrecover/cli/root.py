@@ -83,6 +83,10 @@ def options(
         bool,
         typer.Option("--version", "-V", help=_("Show the version and exit."), is_eager=True, callback=_version),
     ] = False,
+    trace: Annotated[
+        Path | None,
+        typer.Option("--trace", metavar="FILE", help=_("Append each request to a node and its answer to FILE.")),
+    ] = None,
 ) -> None:
     """Recover an etcd cluster from permanent quorum loss, and report which writes are at risk.
 
@@ -99,6 +103,13 @@ def options(
     if events is not None:
         settings.lines.to_descriptor(events)
     settings.lines.write("begin", command=settings.command, tool=f"fleetrecover {__version__}")
+    settings.trace_file = trace
+    if trace is not None and settings.command != "support":  # which reads the file
+        from fleetrecover.report.trace import trace_ssh_client
+
+        settings.trace.to_file(trace, option="--trace", private=True)
+        settings.trace.write("begin", command=settings.command, tool=f"fleetrecover {__version__}")
+        trace_ssh_client(settings.trace)
     if verbose:
         show_odd_answers()
 
@@ -107,7 +118,7 @@ def options(
 
 _FLAGS = {"--json", "-v", "--verbose", "--no-color", "-V", "--version"}
 
-_VALUED = {"--inventory", "--log", "--events", "--lang"}
+_VALUED = {"--inventory", "--log", "--events", "--lang", "--trace"}
 """The global options that take a value."""
 
 # Typer 0.29 vendors Click and earlier versions import it, so reach Click's class through one that both export.
@@ -178,8 +189,9 @@ def run(argv: Sequence[str]) -> int:
     settings.command = command_of(words)
     with listening(settings.waits) as heard:
         code = _run(words, heard)
-    settings.lines.write("end", exit_code=code)
-    settings.lines.close()
+    for lines in (settings.lines, settings.trace):
+        lines.write("end", exit_code=code)
+        lines.close()
     return code
 
 

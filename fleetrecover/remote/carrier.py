@@ -24,6 +24,9 @@ from fleetrecover.remote.reach import Reach, Report, attempt, is_alive
 from fleetrecover.remote.silence import SilentHosts
 from fleetrecover.util.parsing import internal_error
 
+WIRE_LOG = "fleetrecover.remote.wire"
+"""The logger of the SSH clients. Each server has a child of it."""
+
 C = TypeVar("C", bound="Carrier")
 _T = TypeVar("_T")
 

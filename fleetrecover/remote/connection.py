@@ -30,7 +30,7 @@ from fleetrecover.model import Command, Fleet, Host, Result
 from fleetrecover.remote import failures, sockets
 from fleetrecover.remote.askpass import Askpass, answering
 from fleetrecover.remote.bulk import CONNECTION_LOST, BulkUnavailable, client_argv
-from fleetrecover.remote.carrier import Carrier
+from fleetrecover.remote.carrier import WIRE_LOG, Carrier
 from fleetrecover.remote.config.resolve import find_client
 from fleetrecover.remote.config.settings import Target, TargetResolver
 from fleetrecover.remote.conversation import Conversation, ShellGone, Wire, no_start
@@ -43,9 +43,8 @@ from fleetrecover.remote.reach import Reach, Report, attempt, reached
 from fleetrecover.remote.sudo import start_process, start_with_password
 
 _LOG = logging.getLogger(__name__)
-_WIRE_LOG = "fleetrecover.remote.wire"
 # Without a handler of its own, Paramiko's log would go to stderr through logging's last resort.
-logging.getLogger(_WIRE_LOG).addHandler(logging.NullHandler())
+logging.getLogger(WIRE_LOG).addHandler(logging.NullHandler())
 
 _AT_ONCE = 3
 """The most connections per host. More than one keeps a slow batch from blocking others."""
@@ -553,7 +552,7 @@ class _Link:
         )
         self._policy = KnownKeysOnly(self.target, self._host_keys.trust(self.target) if trust is None else trust)
         connection.client.set_missing_host_key_policy(self._policy)
-        connection.client.set_log_channel(_WIRE_LOG)
+        connection.client.set_log_channel(f"{WIRE_LOG}.{self.target.label}")
         return connection
 
     def _set_limits(self, connection: Connection, left: float) -> None:

@@ -34,7 +34,7 @@ from fleetrecover.model import Command, Fleet, Host, Result
 from fleetrecover.remote import failures, openssh_errors
 from fleetrecover.remote.askpass import Askpass, answering
 from fleetrecover.remote.bulk import CONNECTION_LOST, BulkUnavailable, ProcessWire, keepalive_option
-from fleetrecover.remote.carrier import Carrier
+from fleetrecover.remote.carrier import WIRE_LOG, Carrier
 from fleetrecover.remote.config.resolve import find_client
 from fleetrecover.remote.config.settings import Target, TargetResolver
 from fleetrecover.remote.conversation import Conversation, ShellGone, no_start, slow_start
@@ -45,7 +45,6 @@ from fleetrecover.remote.reach import Reach, Report, reached
 from fleetrecover.remote.sockets import ProxySocket
 from fleetrecover.remote.sudo import start_process
 
-_LOG = logging.getLogger(__name__)
 _LOG_SIZE = 1 << 16
 _AT_ONCE = 4
 """Sessions on one connection at most; sshd's own limit is 10 (MaxSessions)."""
@@ -471,7 +470,7 @@ class _Master:
             finally:
                 log = _end_of(said)
                 reached(self.target.label, openssh_errors.reach_of(log))
-                _LOG.debug("%s: %s", self.target.label, log)
+                logging.getLogger(f"{WIRE_LOG}.{self.target.label}").debug("%s", openssh_errors.without_commands(log))
 
     def _await(
         self, process: subprocess.Popen[bytes], said: IO[bytes], dialogue: Dialogue, askpass: Askpass | None

@@ -53,6 +53,11 @@ def without_debug(log: str) -> str:
     return re.sub(r"(?m)^debug\d: [^\r]*\r\n", "", log)
 
 
+def without_commands(log: str) -> str:
+    """Return ssh's log without the commands of its configuration, which may have a password in them."""
+    return re.sub(r"(Executing [a-z ]*command:).*", r"\1 ***", log)
+
+
 def banner_of(log: str) -> str:
     """Return the server's messages in ssh's stderr. ssh ends its own lines with a carriage return."""
     __, __, during_login = log.partition("SSH2_MSG_SERVICE_ACCEPT received")

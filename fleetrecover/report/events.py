@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import select
+import stat
 import threading
 import time
 from collections.abc import Callable
@@ -40,13 +41,15 @@ class Lines:
         """Whether there is any destination."""
         return bool(self._targets)
 
-    def to_file(self, path: Path) -> None:
-        """Append to a file, 0600. Raises InputError."""
+    def to_file(self, path: Path, *, option: str = "--log", private: bool = False) -> None:
+        """Append to a file, which is created with mode 0600. With `private`, an existing one gets it too. Raises InputError."""
         try:
             fd = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o600)
+            if private and stat.S_ISREG(os.fstat(fd).st_mode):
+                os.fchmod(fd, 0o600)
         except OSError as error:
-            raise InputError(f"--log {path}: {error.strerror}", hint=_("name a file that you may write")) from error
-        self._targets[fd] = f"--log {path}"
+            raise InputError(f"{option} {path}: {error.strerror}", hint=_("name a file that you may write")) from error
+        self._targets[fd] = f"{option} {path}"
 
     def to_descriptor(self, fd: int) -> None:
         """Write to an inherited descriptor, which is made non-blocking. Raises UsageError."""

@@ -1,21 +1,24 @@
 """`support RUN`: bundle a run's journal, report and diagnosis for a support request, with names redacted.
 
 The archive (tar.gz, 0600) has `journal.jsonl`, `report.json`, `report.html` and `diagnosis.json`. It is built from the
-workstation's journal, which never contains secrets, and no node is queried.
+workstation's journal, which never contains secrets, and no node is queried. A trace is added as `trace.jsonl`.
 """
 
 from __future__ import annotations
 
 import gzip
 import io
+import re
 import tarfile
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
 from fleetrecover import __version__
+from fleetrecover.errors import InputError
+from fleetrecover.language import _
 from fleetrecover.records.journal import read_events
-from fleetrecover.records.redact import Redactor, changed, without_object_names
+from fleetrecover.records.redact import Redactor, changed, texts, without_object_names
 from fleetrecover.report import timeline
 from fleetrecover.report.html import render
 from fleetrecover.util.text import dumps
@@ -23,17 +26,52 @@ from fleetrecover.util.text import dumps
 ABOUT = """What one run of fleetrecover did, from its journal. The names of hosts, members and the cluster are replaced
 consistently, and so are addresses. Paths, versions, times and ids are unchanged.
 """
+_ABOUT_TRACE = """trace.jsonl has what was asked of each node and what came back. Host names and addresses are replaced where they
+were recognized. User names, paths and banners are unchanged, so read it before you pass it on.
+"""
+_NAME_IN_TEXT = re.compile(
+    r'(?:hostname=|--name[= ]|"(?:name|host|survivor)": ?"|https?://|Connecting to |^gateway )(\w[\w.-]*)'
+)
 
 
-def files_of(journal: Path) -> dict[str, str]:
-    """Return the archive's redacted files by name. Raises InputError if the journal cannot be read."""
-    events, cluster = without_object_names(read_events(journal)), journal.parent.name
-    redactor = Redactor.of_documents(cluster, events)
+def files_of(journal: Path | None, *, trace: Path | None = None) -> dict[str, str]:
+    """Return the archive's redacted files by name. Raises InputError if the journal or the trace cannot be read."""
+    events = without_object_names(read_events(journal)) if journal else []
+    traced = _read_trace(trace) if trace else []
+    clusters = [journal.parent.name] if journal else []
+    clusters += [str(event["cluster"]) for event in traced if "cluster" in event]
+    names = [name for text in texts(traced) for name in _NAME_IN_TEXT.findall(text)]
+    # One redactor for both, so that a host has the same placeholder in each file.
+    redactor = Redactor.of_documents(next(iter(clusters), "cluster"), [events, traced, {"name": names + clusters}])
+    about = ""
+    files: dict[str, str] = {}
+    if journal:
+        about += ABOUT
+        files |= _files_of_run(journal, events, redactor)
+    if trace:
+        about += _ABOUT_TRACE
+        files["trace.jsonl"] = "".join(f"{dumps(_redacted(event, redactor))}\n" for event in traced)
+    return {"README": f"{about}Made by fleetrecover {__version__}.\n", **files}
+
+
+def _read_trace(path: Path) -> list[dict[str, Any]]:
+    events = read_events(path)
+    # Any other file may hold secrets.
+    if not events or events[0].get("event") != "begin":
+        hint = _("write one with `fleetrecover diagnose --trace FILE`")
+        raise InputError(_("{path} is not a trace", path=path), hint=hint)
+    return events
+
+
+def _redacted(event: dict[str, Any], redactor: Redactor) -> dict[str, Any]:
+    return {key: changed(value, redactor) for key, value in event.items()}
+
+
+def _files_of_run(journal: Path, events: list[dict[str, Any]], redactor: Redactor) -> dict[str, str]:
     shown: list[dict[str, Any]] = changed(events, redactor)
-    told = timeline.tell(journal.stem, redactor(cluster), shown)
+    told = timeline.tell(journal.stem, redactor(journal.parent.name), shown)
     diagnosis = next((event["diagnosis"] for event in reversed(shown) if "diagnosis" in event), None)
     return {
-        "README": f"{ABOUT}Made by fleetrecover {__version__}.\n",
         "journal.jsonl": "".join(f"{dumps(event)}\n" for event in shown),
         "report.json": dumps(timeline.document(told), indent=2) + "\n",
         "report.html": render(told),

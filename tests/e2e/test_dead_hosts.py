@@ -1,9 +1,12 @@
 """Hosts that were declared dead, on real machines."""
 
+import shlex
+from dataclasses import replace
+
 import pytest
 
 from tests.e2e.tool import ROOT, state_of
-from tests.terminal import on_terminal
+from tests.terminal import commands_in, on_terminal
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -29,3 +32,22 @@ def test_a_dead_host_that_is_powered_on_during_the_prompt_stops_the_run(fleet):
 
     lab.power_off("etcd2")
     assert tool.recover(lab.name, *DEAD).document["outcome"] == "recovered"
+
+
+def test_a_host_that_refuses_the_connection_is_not_dead_while_it_is_in_the_inventory(fleet, tmp_path):
+    lab, tool = fleet(3)
+    lab.shell("etcd3", 'docker stop etcd; kill "$(cat /run/sshd.pid)"')
+    try:
+        lab.wait_healthy(["etcd1", "etcd2"])
+        assert "--dead" not in tool.run("diagnose").out
+        refused = tool.run("recover", "--dead", "etcd3", "--yes", lab.name)
+        assert refused.code == 20, refused.err
+        assert "remove etcd3 from the inventory" in " ".join(refused.err.split())
+
+        tool = replace(tool, inventory=tmp_path / "hosts.toml")
+        tool.inventory.write_text(lab.inventory.read_text().rpartition("[[hosts]]")[0])
+        [line] = {line for line in commands_in(tool.run("diagnose").out) if "--dead" in line}
+        ran = tool.run(*shlex.split(line)[1:], "--yes", lab.name)
+        assert ran.code == 0, ran.err
+    finally:
+        lab.power_off("etcd3")

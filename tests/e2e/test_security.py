@@ -6,6 +6,7 @@ import io
 import json
 import shlex
 import zipfile
+from base64 import b64encode
 from pathlib import Path
 
 import pytest
@@ -41,6 +42,7 @@ def plant(lab: Lab) -> None:
         f"DATABASE_URL=postgres://user:{SECRETS[0]}@db/x",
         f"BACKUP_PASSWORD={SECRETS[1]}",
         f"HARMLESS_LOOKING={SECRETS[2]}",
+        f"ETCDCTL_ODD={SECRETS[3]}",
         f"ETCD_ROOT_SECRET={SECRETS[3]}",
         f"ETCD_NONSENSE_TOKEN={SECRETS[4]}",
     )
@@ -97,6 +99,7 @@ def test_hostile_nodes_and_planted_secrets(fleet: Fleet, tmp_path: Path) -> None
     lab, tool = fleet(3)
     plant(lab)
     written = lab.client().fill("/before/", 100)
+    assert lab.etcdctl("etcd3", "put", "/secret", SECRETS[6]).returncode == 0
     restart_policy(lab, "no")
     lab.shell("etcd3", "docker rm -f etcd; rm -rf /var/lib/etcd/*")
     for name in ("etcd1", "etcd2"):
@@ -104,10 +107,11 @@ def test_hostile_nodes_and_planted_secrets(fleet: Fleet, tmp_path: Path) -> None
     lab.shell("etcd2", "rm -f /var/lib/etcd/member/wal/*")
     watch_processes(lab, "etcd1")
     html, plan = tmp_path / "report.html", tmp_path / "plan.json"
+    trace = tmp_path / "trace.jsonl"
     said: list[tuple[str, Ran]] = []
 
     def run(*words: str) -> Ran:
-        said.append((" ".join(words), tool.run(*words)))
+        said.append((" ".join(words), tool.run(*words, "--trace", str(trace))))
         return said[-1][1]
 
     assert run("diagnose", "--json").code == 11
@@ -115,6 +119,8 @@ def test_hostile_nodes_and_planted_secrets(fleet: Fleet, tmp_path: Path) -> None
     assert run("snapshot", "list").code == 0
     assert run("recover", "-v", "--json", "--yes", lab.name, "--method", "reset").code == 0, said[-1][1].err
     done = said[-1][1].document
+    assert run("survey").code == 0  # it lists the definitions that the run has saved
+    assert run("snapshot", "save").code == 0
     assert run("runs").code == 0
     assert run("report", done["run"], "--html", str(html)).code == 0
     lab.shell("etcd1", "rm -f /tmp/watching")
@@ -125,8 +131,11 @@ def test_hostile_nodes_and_planted_secrets(fleet: Fleet, tmp_path: Path) -> None
 
     for words, ran in said:
         assert_quiet(words, ran.out + ran.err)
-    for path in (html, plan, *(path for path in tool.state.rglob("*") if path.is_file())):
+    for path in (html, plan, trace, *(path for path in tool.state.rglob("*") if path.is_file())):
         assert_quiet(str(path), path.read_text())
+    traced = trace.read_text()
+    assert all(text in traced for text in ("hostname=etcd1", "before=***", "member-add", "Authentication (publickey)"))
+    assert not any(text in traced for text in (b64encode(SECRETS[6].encode()).decode(), SECRETS[6].encode().hex()))
     seen = lab.shell("etcd1", "cat /tmp/seen")
     assert "docker" in seen
     # a label is no secret on the node: whoever may ask the engine sees it, and it has no other way than the command line
@@ -142,7 +151,7 @@ def test_hostile_nodes_and_planted_secrets(fleet: Fleet, tmp_path: Path) -> None
         assert all(path.stat().st_mode & 0o077 == 0 for path in files)
     assert not Path("/tmp/pwned").exists()
     assert_private(tool.state)
-    assert {path.stat().st_mode & 0o777 for path in (html, plan)} == {0o600}
+    assert {path.stat().st_mode & 0o777 for path in (html, plan, trace)} == {0o600}
 
 
 def test_a_record_of_a_run_that_was_forged(fleet: Fleet) -> None:

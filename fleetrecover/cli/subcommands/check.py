@@ -8,7 +8,7 @@ from typing import Annotated
 
 import typer
 
-from fleetrecover.cli.context import open_fleet, print_json, say, settings
+from fleetrecover.cli.context import open_fleet, print_json, say, settings, transport_to
 from fleetrecover.errors import UsageError
 from fleetrecover.language import _
 
@@ -64,14 +64,13 @@ def _single(without: str | None, prometheus: Path | None) -> int:
 
 
 def _many(directory: Path, prometheus: Path | None) -> int:
-    from fleetrecover import remote
     from fleetrecover.flows.check import check_many, worst
     from fleetrecover.report.checks import clusters_document, print_clusters
     from fleetrecover.report.metrics import Metrics
 
     metrics = Metrics()
     credentials = settings.credentials  # shared, so that a wrong password is not tried on every cluster
-    rows = check_many(directory, lambda fleet: remote.open_transport(fleet, (), credentials), metrics.add)
+    rows = check_many(directory, lambda fleet: transport_to(fleet, credentials), metrics.add)
     for row in rows:
         if not row.verdict:
             metrics.add_failure(row.cluster, row.exit_code)

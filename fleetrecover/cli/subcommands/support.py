@@ -8,7 +8,8 @@ from typing import Annotated
 import typer
 
 from fleetrecover.cli.context import print_json, settings
-from fleetrecover.cli.subcommands.runs import Run
+from fleetrecover.cli.subcommands.runs import MaybeRun
+from fleetrecover.errors import UsageError
 from fleetrecover.language import _
 
 app = typer.Typer()
@@ -16,7 +17,7 @@ app = typer.Typer()
 
 @app.command()
 def support(
-    run: Run,
+    run: MaybeRun = None,
     output: Annotated[
         Path | None,
         typer.Option(
@@ -24,17 +25,24 @@ def support(
         ),
     ] = None,
 ) -> None:
-    """Write a support archive of a run, without names and addresses. Connects to no node."""
+    """Write a support archive of a run, without names and addresses. Connects to no node.
+
+    With --trace FILE, the archive has that trace of an earlier command, and RUN is optional.
+    """
     from fleetrecover.records.journal import find_run
     from fleetrecover.report.support import files_of, packed
     from fleetrecover.report.tables import prose
     from fleetrecover.util.files import write_private_bytes
 
-    journal = find_run(run)
-    files = files_of(journal)
-    target = output or Path(f"fleetrecover-{journal.stem}.tar.gz")
-    write_private_bytes(target, packed(journal.stem, files))
+    if run is None and settings.trace_file is None:
+        raise UsageError(_("support needs a RUN, or --trace FILE"), hint=_("`fleetrecover runs` lists the runs"))
+    journal = None if run is None else find_run(run)
+    files = files_of(journal, trace=settings.trace_file)
+    run_id = journal.stem if journal else ""
+    name = run_id or "trace"
+    target = output or Path(f"fleetrecover-{name}.tar.gz")
+    write_private_bytes(target, packed(name, files))
     if settings.json:
-        print_json({"schema": 1, "run": journal.stem, "file": str(target), "files": list(files)})
+        print_json({"schema": 1, "run": run_id, "file": str(target), "files": list(files)})
     else:
         prose(settings.out, _("written to {target}: {files}", target=target, files=", ".join(files)))
