@@ -21,7 +21,7 @@ T = TypeVar("T")
 
 def is_healthy(driver: Driver, node: str, *, timeout: int = limits.STATUS) -> bool:
     """Return whether the node's etcd answers a linearizable read. Without a leader, skip the read: it would take 8 s."""
-    reader, ctl = driver.reader(node), driver.ctl(node)
+    reader, ctl = driver.reader(node, waits=False), driver.ctl(node)
     status = ctl.status(timeout, insist=True)
     try:
         reader.foresee([status, ctl.health().after_good()])
@@ -34,14 +34,20 @@ def wait(driver: Driver, probe: Callable[[], T | None], *, what: str, timeout: f
     """Poll until `probe` returns a value, and report progress during a long wait.
 
     etcd reads its whole database at every start, so the wait outlasts `timeout` while the etcd on `host` is working. An etcd that
-    is busy turning clients away is working too, so the size of the database still limits the wait.
+    is busy turning clients away is working too, so the size of the database still limits the wait. It also outlasts a reboot
+    of `host`.
     """
     begun, told = driver.clock(), driver.clock()
+    timeout *= driver.survey.fleet.ssh.stretch
     size = max((node.db.size for node in driver.survey.nodes if node.db is not None), default=0)
 
     def progressing() -> bool:
-        allowed = driver.clock() - begun < limits.for_bytes(size, 0)
-        return allowed and bool(driver.try_read(host, activity.etcd_is_working()))
+        elapsed = driver.clock() - begun
+        try:
+            is_working = driver.reader(host, waits=False).read(activity.etcd_is_working())
+        except RemoteError as error:
+            return driver.reconnect.retry_on(error) and elapsed < driver.reconnect.tries.total
+        return is_working and elapsed < limits.for_bytes(size, 0)
 
     def tell(seen: str) -> None:
         nonlocal told
