@@ -184,7 +184,7 @@ MOVED: dict[str, dict[str, str]] = {
     },
     "commands.election": {"commands.election": "Candidate=ElectionCandidate"},
     "commands.evidence": {"limits": "PORT_TIMEOUT=PORT"},
-    "commands.login_shell": {"commands.login_shell": "Offer=RootAccess", "_legacy.values": "sudo_asks"},
+    "commands.login_shell": {"commands.login_shell": "Offer=RootAccess"},
     "commands.managers": {"commands.supervisors": "ENGINES MARK MOST_LINES MOST_UNITS PLACES PROPERTIES starters"},
     "commands.probes": {
         "commands.containers": "cli_version container_logs container_state containers engine_info has_image images",
