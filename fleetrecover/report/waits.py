@@ -118,6 +118,7 @@ class Waits:
         self.verbose = False
         self.question_open = False
         self._said: dict[tuple[str, str], float] = {}  # when a node last had a line of each kind
+        self._connections: dict[str, tuple[str, float, float]] = {}  # by node: its stage, limit and start
         self._open: dict[int, Wait] = {}
         self._last: dict[str, str] = {}
         self._stage: Stage | None = None
@@ -164,6 +165,23 @@ class Waits:
         finally:
             self.question_open = False
 
+    def connection_waits(self, node: str, text: str, limit: float) -> None:
+        """Note what a node's connection waits for, and for at most how many seconds. `text` is empty when that is over."""
+        with self._lock:
+            if node in self._connections and self._connections[node][0] == text:
+                return
+            self._connections[node] = text, limit, self.clock()
+
+    def _as_shown(self, wait: Wait) -> Wait:
+        """Return a copy of a wait. A command whose connection is not ready shows the stage of that instead."""
+        if wait.step or wait.node not in self._connections:
+            return replace(wait)
+        text, limit, begun = self._connections[wait.node]
+        if not text:
+            return replace(wait, connect=0.0)
+        line = _("{text}, at most {limit:.0f} s", text=text, limit=limit)
+        return replace(wait, text=line, asked=text, limit=limit, begun=begun, connect=0.0)
+
     def stage_begins(self, stage: Stage) -> None:
         """Start counting steps for a new stage."""
         with self._lock:
@@ -183,7 +201,7 @@ class Waits:
     def picture(self) -> Picture:
         """Return a copy of the current state."""
         with self._lock:
-            now = tuple(map(replace, self._open.values()))
+            now = tuple(map(self._as_shown, self._open.values()))
             return Picture(now, dict(self._last), self.plan, self._stage, dict(self._ended), frozenset(self._failed))
 
     @property
@@ -235,7 +253,7 @@ class Waits:
                     continue
                 if not (wait.step or wait.told or self._is_due(wait.node, "")):
                     continue
-                text = wait.text
+                text = self._as_shown(wait).text
                 if moving := next(
                     (each for each in waits if each.node == wait.node and each.whole and each.has_speed(now)), None
                 ):
