@@ -251,7 +251,26 @@ class _ProofInputs:
     def expelled(self) -> frozenset[int]:
         """The voters that a reset removed from the chosen log's cluster. Another log may show what its snapshot hides."""
         log = self.chosen.log
-        return log.expelled.union(*(each.log.expelled & log.configuration_at_end.removed for each in self.everybody))
+        in_other_logs = (each.log.expelled & log.configuration_at_end.removed for each in self.everybody)
+        return log.expelled.union(*in_other_logs) - _replaced_before_next_reset(self.chosen)
+
+
+def _replaced_before_next_reset(chosen: Candidate) -> set[int]:
+    """Return the voters that earlier resets removed, if the cluster regained its size before it was reset again.
+
+    Otherwise the removals of all resets would add up to a size that the cluster never had.
+    """
+    expelled: set[int] = set()
+    replaced: set[int] = set()
+    missing = 0
+    for change in chosen.log.voter_changes:
+        if change.forced:
+            if missing <= 0:
+                replaced, missing = set(expelled), 0
+            expelled.add(change.member_id)
+        if expelled:
+            missing += -1 if change.joined else 1
+    return replaced
 
 
 def _explain(case: _ProofInputs, names: Mapping[int, str]) -> Choice:

@@ -363,6 +363,23 @@ def test_a_reset_wal_is_provably_complete_only_once_the_cluster_has_regrown_to_t
         assert chosen([candidate(each) for each in logs]).proof is proof, voters
 
 
+@pytest.mark.parametrize(
+    ("history", "voters", "proof"),
+    [
+        ((-2, 3, -3, 4), (1, 4), ProofKind.COMPLETE),
+        ((-2, 3, -3), (1,), ProofKind.BEST),
+        ((-2, -3, 4, -4, 5), (1, 5), ProofKind.BEST),
+        ((-2, -3, 4, 5, -4, -5, 6, 7), (1, 6, 7), ProofKind.COMPLETE),
+    ],
+)
+def test_an_earlier_reset_stops_counting_once_its_cluster_has_regrown(history, voters, proof) -> None:
+    """In `history`, a negative id is removed by force and a positive one joins."""
+    changes = [VoterChange(10 + at, abs(n), joined=n > 0, forced=n < 0) for at, n in enumerate(history)]
+    removed = [-n for n in history if n < 0]
+    logs = [log(n, [(1, 3), (2, 20)], voters=voters, removed=removed, changes=changes) for n in voters]
+    assert chosen([candidate(each) for each in logs]).proof is proof
+
+
 def test_a_longer_wal_is_reported_as_a_doubt_only_if_its_member_is_not_a_voter() -> None:
     further, near = candidate(log(1, [(1, 3), (2, 20)], commit=5)), candidate(log(2, [(1, 3), (2, 9)], commit=5))
     assert not any("no voter" in doubt for doubt in chosen([further, near], override="etcd2").doubts)
