@@ -109,8 +109,10 @@ def at_work(fleet: Fleet, tmp_path: Path) -> Iterator[Callable[..., tuple[Lab, T
     """`at_work(etcd)`: three members that serve clients, and the program on a workstation behind 20 Mbit/s and 40 ms."""
     with ExitStack() as running:
 
-        def make(etcd: str = "3.4.23", *, once_restored: bool = True) -> tuple[Lab, Tool, Work]:
-            lab, tool = fleet(3, etcd)
+        def make(
+            etcd: str = "3.4.23", *, once_restored: bool = True, runtime: str = "docker"
+        ) -> tuple[Lab, Tool, Work]:
+            lab, tool = fleet(3, etcd, runtime=runtime)
             work = Work(lab)
             work.acknowledged |= lab.client().fill("/work/old/", 200)
             if once_restored:

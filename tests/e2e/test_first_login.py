@@ -4,11 +4,13 @@ import os
 import secrets
 import shlex
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 
 import pytest
 
+from fleetrecover.lab import systemd
 from tests.e2e.newcomer import Screen, newcomer_fixture  # noqa: F401 - a fixture
 from tests.e2e.scenes import lose_two
 from tests.terminal import on_terminal
@@ -19,14 +21,36 @@ HOST_KEYS, LOGIN, SUDO = r"\(yes/no\)\? ", r"SSH password for \S+: ", r"\[sudo\]
 CONFIRM = r'Type "prod" to continue: '
 
 
+FAILLOCK = b"""auth requisite pam_faillock.so preauth deny=3
+auth sufficient pam_unix.so nodelay
+auth [default=die] pam_faillock.so authfail deny=3
+"""
+"""A success does not clear the failures, so that they can be counted at the end."""
+
+
+def failures(lab):
+    return [lab.shell(host.name, "faillock --user ops").count(" V\n") for host in lab.hosts]
+
+
+def reboot(lab):
+    """Shut Docker down as systemd would, and boot every host again."""
+    names = [host.name for host in lab.hosts]
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(lambda name: lab.shell(name, "systemctl stop docker.socket docker containerd"), names))
+    lab.power_off(*names)
+    lab.power_on(*names)
+    lab.wait_healthy()
+
+
 def only_passwords(lab, password):
-    """`ops` has no key any more, and sudo asks every time."""
+    """`ops` has no key any more, sudo asks every time, and three failures lock the account."""
     for host in lab.hosts:
+        lab.write(host.name, "/etc/pam.d/common-auth", FAILLOCK)
         assert lab.exec(host.name, ["chpasswd", "-c", "SHA512"], input=f"ops:{password}\n".encode()).returncode == 0
         lab.shell(
             host.name,
             "printf 'Defaults timestamp_timeout=0\\nops ALL=(ALL) ALL\\n' >/etc/sudoers.d/fleetrecover-lab;"
-            " rm ~ops/.ssh/authorized_keys;"
+            " rm ~ops/.ssh/authorized_keys; mkdir -p /run/faillock;"
             " sed -i 's/^PasswordAuthentication.*/PasswordAuthentication yes/' /etc/ssh/sshd_config;"
             " kill -HUP $(cat /run/sshd.pid)",
         )
@@ -35,8 +59,9 @@ def only_passwords(lab, password):
 class Workstation:
     """ssh takes the home directory from the password database, so the program gets its own copy of that."""
 
-    def __init__(self, home, password, lab):
+    def __init__(self, home, password, lab, typos=()):
         self.home, self.password, self.leaks, self.seen = home, password, set(), set()
+        self.typos = iter(typos)
         self.hosts = {Path(f"/proc/{host.pid}/ns/pid").readlink() for host in lab.hosts}
         (home / ".ssh").mkdir(parents=True)
         (home / "passwd").write_text(f"root:x:0:0::{home}:/bin/sh\n")
@@ -45,7 +70,11 @@ class Workstation:
         program, *words = shlex.split(line)
         module = {"fleetrecover": "fleetrecover", "fab": "fabric"}[program]
         own_passwd = ["unshare", "--mount", "sh", "-c", 'mount --bind passwd /etc/passwd && exec "$@"', "sh"]
-        answers = answers or {HOST_KEYS: "yes\n", LOGIN: f"{self.password}\n", CONFIRM: "prod\n"}
+        answers = answers or {
+            HOST_KEYS: "yes\n",
+            LOGIN: lambda: f"{next(self.typos, self.password)}\n",
+            CONFIRM: "prod\n",
+        }
         env = {"PATH": os.environ["PATH"], "HOME": str(self.home), "TERM": "xterm", "TMPDIR": str(self.home)}
         print(f"$ {line}")
         argv = [*own_passwd, sys.executable, "-m", module, *words]
@@ -69,12 +98,13 @@ class Workstation:
                         self.leaks.add(path)
 
 
-def test_with_only_a_password_the_printed_commands_bring_every_key_back(newcomer, tmp_path):
-    lab, _ = newcomer(3)
+@pytest.mark.skipif(not systemd.PROGRAM.exists(), reason="systemd is not installed on this machine")
+def test_with_a_password_and_one_typo_the_printed_commands_bring_every_key_back_for_good(newcomer, tmp_path):
+    lab, _ = newcomer(3, runtime="docker-systemd")
     password = secrets.token_hex(12)
     only_passwords(lab, password)
     written = lose_two(lab)
-    workstation = Workstation(tmp_path / "home", password, lab)
+    workstation = Workstation(tmp_path / "home", password, lab, typos=["mistyped"])
 
     line, asked = f"fleetrecover init --from ops@{lab.hosts[0].address} --cluster prod", []
     for _ in range(4):  # init, init --sudo, diagnose, recover
@@ -84,17 +114,21 @@ def test_with_only_a_password_the_printed_commands_bring_every_key_back(newcomer
             break
         [line] = Screen(done.code, done.text).commands
     assert done.code == 0
-    assert asked == [[LOGIN, HOST_KEYS], [LOGIN], [LOGIN, HOST_KEYS], [LOGIN, CONFIRM]]
+    assert asked == [[LOGIN, LOGIN, HOST_KEYS], [LOGIN], [LOGIN, HOST_KEYS], [LOGIN, CONFIRM]]
+    assert failures(lab) == [1, 0, 0]
 
-    assert lab.etcdctl("etcd1", "member", "list").stdout.count("started") == 3
     for host in lab.hosts:
-        assert lab.client().verify(written, host.name, serializable=True).whole
         search = "grep -rlF -D skip -f - /etc /home /root /run /tmp /var/log /var/lib/etcd* 2>/dev/null || true"
         assert lab.exec(host.name, ["sh", "-c", search], input=f"{password}\n".encode()).stdout == b""
     assert (workstation.seen, workstation.leaks) == ({"host", "workstation"}, set())
     assert [
         path for path in workstation.home.rglob("*") if path.is_file() and password.encode() in path.read_bytes()
     ] == []
+
+    reboot(lab)
+    assert lab.etcdctl("etcd1", "member", "list").stdout.count("started") == 3
+    for host in lab.hosts:
+        assert lab.client().verify(written, host.name, serializable=True).whole
 
 
 @pytest.mark.slow
