@@ -26,6 +26,7 @@ from fleetrecover.apply import driver as lane
 from fleetrecover.cli import root
 from fleetrecover.commands.base import LOST_HOLD
 from fleetrecover.errors import RemoteError
+from fleetrecover.flows import recover_run
 from fleetrecover.lab import Lab
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.records.results import StepResult
@@ -253,7 +254,11 @@ def wrap(fault: Fault) -> None:
     if fault.elsewhere:
         _put(lease, "this_machine", lambda: "another-bastion 0")
     if fault.kind not in ("kill", "none") and fault.mend_after is None:
-        for where, name, total in ((driver, "RECONNECT", 6.0), (membership, "PROMOTE", 15.0)):
+        for where, name, total in (
+            (driver, "RECONNECT", 6.0),
+            (recover_run, "RECONNECT", 6.0),
+            (membership, "PROMOTE", 15.0),
+        ):
             quick = replace(getattr(limits, name), total=total)
             _put(where, f"{name}_POLICY", replace(getattr(where, f"{name}_POLICY"), tries=quick))
         for name in ("HEALTHY", "QUARANTINE", "JOINED"):

@@ -1,10 +1,11 @@
-"""Hosts that were declared dead, on real machines."""
+"""Hosts that were declared dead or that reboot, on real machines."""
 
 import shlex
 from dataclasses import replace
 
 import pytest
 
+from fleetrecover.lab.system import wait_until
 from tests.e2e.tool import ROOT, state_of
 from tests.terminal import commands_in, on_terminal
 
@@ -51,3 +52,21 @@ def test_a_host_that_refuses_the_connection_is_not_dead_while_it_is_in_the_inven
         assert ran.code == 0, ran.err
     finally:
         lab.power_off("etcd3")
+
+
+def test_a_run_whose_survivor_reboots_waits_for_it_and_finishes(fleet, tmp_path):
+    lab, tool = fleet(3)
+    written = lab.client().fill("/before/", 100)
+    for name in ("etcd2", "etcd3"):
+        lab.shell(name, "docker stop etcd; rm -rf /var/lib/etcd/member")
+    lab.flush()
+    trace = tmp_path / "trace"
+    trace.touch()
+    running = tool.start("recover", "--yes", lab.name, "--trace", str(trace))
+    wait_until(lambda: '"command": "fence"' in trace.read_text(), "the fence", timeout=200)
+    lab.power_off("etcd1")
+    wait_until(lambda: trace.read_text().count('"Unreachable"') > 8, "more tries than a read has", timeout=200)
+    lab.power_on("etcd1")
+    _, err = running.communicate(timeout=600)
+    assert running.returncode == 0, err
+    assert all(lab.client().verify(written, host.name).whole for host in lab.hosts)

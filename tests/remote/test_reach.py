@@ -1,5 +1,6 @@
 """A host that has answered anything is alive, and a slow one is waited for: against real sshd and PAM, with both clients."""
 
+import subprocess
 from contextlib import closing
 from dataclasses import replace
 
@@ -8,12 +9,12 @@ import pytest
 from fleetrecover import limits
 from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.model import Command, Fleet, Host, SshSettings
-from fleetrecover.remote import open_transport
+from fleetrecover.remote import failures, open_transport
 from fleetrecover.remote.config.resolve import find_client
 from fleetrecover.remote.config.settings import TargetResolver
 from fleetrecover.remote.reach import Reach, is_alive
 from fleetrecover.survey.collect import take_survey
-from tests.remote.sshd import PAM
+from tests.remote.sshd import PAM, make_key
 
 both_clients = pytest.mark.parametrize("client", ["paramiko", "openssh"])
 
@@ -87,3 +88,13 @@ def test_connect_timeout_lengthens_the_limit_of_a_command_on_the_node(sshd, clie
     with closing(open_transport(fleet)) as transport:
         [result] = transport.batch(fleet.hosts[0], [slow])
     assert (result.command, result.exit_code) == (slow, 0)
+
+
+@pytest.mark.lab
+def test_an_rsa_certificate_that_an_old_server_refuses_leads_to_the_other_client(sshd, tmp_path, monkeypatch):
+    monkeypatch.setattr(failures, "is_openssh_before", lambda _, release: release > (7, 4))
+    key, authority = make_key(tmp_path / "key", kind="rsa"), make_key(tmp_path / "authority")
+    subprocess.run(["ssh-keygen", "-q", "-s", authority, "-I", "test", "-n", "root", f"{key}.pub"], check=True)
+    problem = surveyed(sshd.fleet(key=key)).problem
+    assert "RSA certificate to OpenSSH before 7.8" in problem.message
+    assert 'client = "openssh"' in problem.hint
