@@ -174,7 +174,7 @@ def transport_to(fleet: Fleet, credentials: Credentials, asked: Sequence[str] = 
     from fleetrecover.remote import open_transport
 
     hosts = [host for host in fleet.hosts if host.name in asked]
-    transport = open_transport(fleet, hosts, credentials)
+    transport = open_transport(fleet, hosts, credentials, settings.waits.connection_waits)
     if not settings.trace.heard:
         return transport
     from fleetrecover.report.trace import TracedTransport

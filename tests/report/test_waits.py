@@ -208,3 +208,12 @@ def test_a_whole_segment_shows_its_bytes_and_the_time_left(tmp_path, packs) -> N
     [result] = PatientTransport(Conversing(), told.waits, 5).batch(Host("etcd1", "127.0.0.1"), [probe.command])
     assert re.search(r"etcd1: .* \d+ of 1[23] MB, \d+ s left", lines[0])
     assert probe.parse(result) == content and b"sending" not in result.stderr
+
+
+def test_a_command_that_waits_for_its_connection_names_the_stage_and_its_limit():
+    told = Told()
+    told.waits.connection_waits("etcd2", "no answer yet: connecting", 10)
+    told.waits.begin("etcd2", "collecting state", asked="collecting state", connect=10)
+    assert told.after(3) == ["   … etcd2: no answer yet: connecting, at most 10 s"]
+    told.waits.connection_waits("etcd2", "", 0)
+    assert [(wait.asked, wait.connect) for wait in told.waits.picture().open] == [("collecting state", 0)]
