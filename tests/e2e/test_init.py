@@ -11,11 +11,14 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.lab import Lab, systemd
+from fleetrecover.lab import Lab, pki, systemd
 from fleetrecover.lab.layout import UNITS
 from fleetrecover.lab.system import wait_until
+from tests.e2e.advice import finding
 from tests.e2e.conftest import Fleet
 from tests.e2e.newcomer import newcomer_fixture  # noqa: F401 - a fixture
+from tests.e2e.test_common_outages import certify
+from tests.e2e.test_printed_commands import run_etcd
 from tests.terminal import commands_in
 
 pytestmark = pytest.mark.lab
@@ -207,3 +210,34 @@ def test_a_node_with_only_a_snapshot_gets_an_inventory_and_the_command_that_rest
     restored = init(lab, tmp_path, *restore, "--inventory", made, "--yes", "prod")
     assert restored.returncode == 0, restored.stderr
     assert set(lab.client().keys("/k/")) == set(keys)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("version", "error"), [("3.5.16", "bad certificate"), ("3.4.23", "cluster ID mismatch")])
+def test_a_host_that_only_a_flag_names_is_a_comment_and_is_named_once_it_is_rejected(fleet, tmp_path, version, error):
+    lab, tool = fleet(3, version)
+    first, __, third = lab.state.hosts
+    for spec in lab.state.hosts:
+        lab.remove_etcd(spec.name)
+        lab.wipe(spec.name)
+    for name in ("etcd1", "etcd2"):
+        run_etcd(lab, name, (f",etcd-node3=https://{third.address}:2380", ""))
+    lab.wait_healthy(["etcd1", "etcd2"])
+    lab.remove_etcd("etcd1")
+    run_etcd(lab, "etcd1")
+    lab.wait_healthy(["etcd1", "etcd2"])
+
+    made = tmp_path / "hosts.toml"
+    done = init(lab, tmp_path, "init", "--from", first.address, "-o", str(made))
+    assert f"node3 ({third.address}): named only by --initial-cluster" in done.stderr
+    assert f'# address = "{third.address}"' in made.read_text()
+    diagnose = ("diagnose", "--inventory", str(made))
+    assert init(lab, tmp_path, *diagnose).returncode == 0
+
+    if error == "bad certificate":
+        certify(lab, third, pki.Authority())
+    run_etcd(lab, "etcd3")
+    wait_until(lambda: lab.shell("etcd1", "docker logs etcd 2>&1").count(error) > 20, "the rejections")
+    done = init(lab, tmp_path, *diagnose)
+    assert done.returncode == 10 and third.address in done.stdout and error in done.stdout, done.stdout
+    assert (finding(tool, "certificate-ca") is not None) == (error == "bad certificate")

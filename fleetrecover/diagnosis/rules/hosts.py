@@ -16,7 +16,12 @@ from fleetrecover.diagnosis.rules.instances import (
     restart_policy_findings,
     stray_container_findings,
 )
-from fleetrecover.diagnosis.rules.prerequisites import installation_findings, tool_findings, trust_findings
+from fleetrecover.diagnosis.rules.prerequisites import (
+    installation_findings,
+    other_ca_findings,
+    tool_findings,
+    trust_findings,
+)
 from fleetrecover.diagnosis.rules.runs import backup_findings
 from fleetrecover.diagnosis.rules.unknown import absent_disk_finding
 from fleetrecover.facts import NodeFacts, Survey
@@ -214,6 +219,7 @@ def _ports(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
 NODE_RULES = (
     _clock,
     certificate_findings,
+    other_ca_findings,
     installation_findings,
     _alarms,
     _unusable,

@@ -86,6 +86,15 @@ def trust_findings(survey: Survey, node: NodeFacts, peer: NodeFacts | None = Non
         yield _OTHER_CA.on(node.name, ca=found.ca, peer=peer.name)
 
 
+def other_ca_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+    """Report a host whose etcd runs, but shares no CA with any healthy member."""
+    if not node.up or not survey.healthy or server_of(survey, node) is not None:
+        return
+    found = peer_certificate(node)
+    if found is not None and all(trusts_other_ca(node, peer) for peer in survey.healthy):
+        yield _OTHER_CA.on(node.name, ca=found.ca, peer=survey.healthy[0].name)
+
+
 PROGRAMS_NEEDED = FindingType(
     "programs-needed",
     Severity.ERROR,

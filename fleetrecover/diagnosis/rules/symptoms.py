@@ -1,4 +1,4 @@
-"""Findings from etcd's own log and metrics: slow disks, frequent elections, repeated stops and files of the wrong owner.
+"""Findings from etcd's own log and metrics: slow disks, elections, repeated stops, rejected peers and wrong owners.
 
 `recover` cures none of these, so they wait for the operator.
 """
@@ -9,6 +9,7 @@ from collections.abc import Iterator, Sequence
 
 from fleetrecover.cluster.histories import is_given_up
 from fleetrecover.cluster.instances import own_container
+from fleetrecover.cluster.members import addresses_of, host_of_url
 from fleetrecover.cluster.obstacles import cannot_run, current_error
 from fleetrecover.cluster.symptoms import (
     FREQUENT_ELECTIONS,
@@ -18,8 +19,8 @@ from fleetrecover.cluster.symptoms import (
     suffers_from_its_disk,
 )
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
-from fleetrecover.diagnosis.suggestions import OnHost
-from fleetrecover.etcd.symptoms import WINDOW
+from fleetrecover.diagnosis.suggestions import OnHost, Rerun
+from fleetrecover.etcd.symptoms import WINDOW, Rejection
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import N_, _, formatted, joined
 from fleetrecover.runtime import manual
@@ -100,6 +101,62 @@ def _stop_findings(node: NodeFacts) -> Iterator[Finding]:
     yield REPEATED_STOPS.on(node.name, count=node.symptoms.stops, minutes=_MINUTES, cause=cause)
 
 
+_REJECTED_STRANGER = FindingType(
+    "peer-rejected",
+    Severity.WARNING,
+    N_("{node} keeps rejecting the peer {peer}, which is not in the inventory ({error})"),
+    N_("if that host belongs to the cluster, add it to the inventory and run `{diagnose}`. Otherwise stop its etcd"),
+    waits=True,
+)
+
+_REJECTED_CLUSTER = _REJECTED_STRANGER.variant(
+    N_(
+        "{node} keeps rejecting a peer of another cluster ({error}). It may be {peer}, which --initial-cluster names "
+        "and the inventory lacks"
+    )
+)
+
+_REJECTED_HOST = _REJECTED_STRANGER.variant(N_("{member} keeps rejecting {node} ({error})"), "", waits=False)
+
+
+def _rejection_findings(survey: Survey) -> Iterator[Finding]:
+    """Report each peer that a healthy member keeps rejecting, once."""
+    found: dict[str, Finding] = {}
+    for member in survey.healthy:
+        for rejection in member.symptoms.rejections if member.symptoms is not None else ():
+            if finding := _rejection_finding(survey, member, rejection):
+                found.setdefault(rejection.address, finding)
+    yield from found.values()
+
+
+def _rejection_finding(survey: Survey, member: NodeFacts, rejection: Rejection) -> Finding | None:
+    hosts = {address: node for node in survey.nodes for address in addresses_of(node)}
+    if host := hosts.get(rejection.address):
+        if host.healthy or not host.up:  # a client on that host, or a fault that is over
+            return None
+        return _REJECTED_HOST.on(host.name, member=member.name, error=rejection.error)
+    strangers = _initial_peers(survey, member) - hosts.keys()
+    if rejection.address:
+        declared, peer = _REJECTED_STRANGER, rejection.address
+        is_stranger = rejection.on_peer_port or rejection.address in strangers
+    else:
+        declared, peer = _REJECTED_CLUSTER, ", ".join(sorted(strangers))
+        # Any host that is not a healthy member of this cluster could be the sender too.
+        is_whole = len(survey.healthy) == len(survey.nodes) and len({each.cluster_id for each in survey.serving}) == 1
+        is_stranger = is_whole and bool(strangers)
+    if not is_stranger:
+        return None
+    return declared.on(member.name, peer=peer, error=rejection.error, diagnose=Rerun(("diagnose",)))
+
+
+def _initial_peers(survey: Survey, node: NodeFacts) -> set[str]:
+    """Return the addresses in a member's --initial-cluster."""
+    own = own_container(survey, node)
+    if own is None or own.config is None:
+        return set()
+    return {host_of_url(url) for urls in own.config.initial_cluster.values() for url in urls}
+
+
 WRONG_OWNER = FindingType(
     "wrong-owner",
     Severity.ERROR,
@@ -137,6 +194,7 @@ def symptom_findings(survey: Survey) -> Iterator[Finding]:
     """Yield every finding that rests on the members' logs and metrics."""
     yield from filter(None, [slow_disk_finding(survey.nodes)])
     yield from _election_findings(survey)
+    yield from _rejection_findings(survey)
     for node in survey.nodes:
         yield from _stop_findings(node)
         yield from owner_findings(survey, node)

@@ -6,7 +6,7 @@ import pytest
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.result import Verdict
-from fleetrecover.etcd.symptoms import FlushTimes, Symptoms
+from fleetrecover.etcd.symptoms import FlushTimes, Symptoms, read_symptoms
 from fleetrecover.planning.conclusion import conclude
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import finish
@@ -60,3 +60,20 @@ def test_an_unhealthy_member_without_a_known_cause_shows_its_warnings_and_is_rep
     assert found.remedy is Remedy.REPAIR
     assert any("clock drift" in each.message for each in found.findings)
     assert [each.code for each in concluded(symptoms=symptoms).diagnosis.findings] == [KEPT]
+
+
+@pytest.mark.parametrize(
+    ("port", "error", "times", "age", "is_named"),
+    [
+        ("peer", "remote error: tls: bad certificate", 20, 1, True),
+        ("peer", "remote error: tls: bad certificate", 2, 1, False),
+        ("peer", "remote error: tls: bad certificate", 20, 90, False),
+        ("peer", "EOF", 20, 1, False),
+        ("client", "remote error: tls: bad certificate", 20, 1, False),
+    ],
+)
+def test_only_a_peer_whose_handshakes_keep_failing_is_named(port, error, times, age, is_named):
+    fields = f'"msg":"rejected connection on {port} endpoint","remote-addr":"[fd00::9]:4711","error":"{error}"'
+    found = concluded(symptoms=read_symptoms(f'@1000 {{"level":"warn",{fields}}}\n' * times, 1000 + age))
+    assert any("the peer fd00::9," in each.message for each in found.diagnosis.findings) == is_named
+    assert found.verdict is (Verdict.DEGRADED if is_named else Verdict.HEALTHY)
