@@ -11,7 +11,10 @@ from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.probes import data_listing
 from fleetrecover.errors import FleetRecoverError
+from fleetrecover.etcd.output import LogLevel, LogRecord, last_records
+from fleetrecover.etcd.symptoms import read_symptoms
 from fleetrecover.facts import Container, Definition, Role
+from fleetrecover.lab.system import wait_until
 from fleetrecover.model import Command, Result
 from fleetrecover.runtime import InstanceState, Runtime
 
@@ -102,6 +105,7 @@ def lives(node: Node, paths: RunPaths, data: str) -> None:
     assert node.read(rt.version()) and own.running and own.armed and own.role is None and own.data_path == data
     assert own.spec is not None and node.read(rt.ctl(own).status()).header.member_id
     assert node.state("nobody") is None and not node.quiet(data)
+    _logs_across_a_restart(node)
     node.act(Action.of("root", [f"mkdir -p {paths.root}"]))
     node.act(rt.record(paths, [own.id], data))
     aside = f"etcd.fleetrecover-{RUN}"
@@ -127,6 +131,26 @@ def lives(node: Node, paths: RunPaths, data: str) -> None:
     assert not node.all()
     node.act(rt.launch(rt.autostarting(own.spec, own.restart_policy), "etcd"), again=False)
     assert node.one("etcd").running and node.one("etcd").config == own.config
+
+
+def _logs_across_a_restart(node: Node) -> None:
+    """The records have a time, a level and etcd's own text, and those from before a restart are still there."""
+
+    def records() -> list[LogRecord]:
+        return last_records(node.read(node.rt.logs("etcd", 1000)), 4000)
+
+    def ready() -> set[LogRecord]:
+        return {record for record in records() if "ready to serve client requests" in record.text}
+
+    wait_until(lambda: bool(ready()), "etcd to serve", 120, 0.5)
+    before = max(ready(), key=lambda record: record.time)
+    node.act(node.rt.restart("etcd"), again=False)
+    wait_until(lambda: any(record.time > before.time + 0.1 for record in ready()), "etcd to serve again", 120, 0.5)
+    found = records()
+    assert before in found and before.level is LogLevel.INFO
+    assert {record.level for record in found if "simple token is not" in record.text} == {LogLevel.WARNING}
+    assert [record for record in found if "etcd.service" in record.text or " stderr F " in record.text] == []
+    assert read_symptoms(node.read(node.rt.logs("etcd", 1000)), found[-1].time).signalled
 
 
 def _made_for_a_while(node: Node, own: Definition, data: str) -> None:

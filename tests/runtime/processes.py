@@ -78,6 +78,7 @@ class Processes(ContainerDefinitions):
     cli: str = "ps"
     hand: Any = ByHand()
     has_login: bool = False
+    stretch: float = 1.0
 
     def __getattr__(self, verb: str) -> Any:
         raise Unsupported(f"plain processes know no {verb}")
