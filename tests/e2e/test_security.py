@@ -42,7 +42,7 @@ def plant(lab: Lab) -> None:
         f"DATABASE_URL=postgres://user:{SECRETS[0]}@db/x",
         f"BACKUP_PASSWORD={SECRETS[1]}",
         f"HARMLESS_LOOKING={SECRETS[2]}",
-        f"ETCDCTL_ODD={SECRETS[3]}",
+        f"ETCDCTL_ODD_TOKEN={SECRETS[3]}",
         f"ETCD_ROOT_SECRET={SECRETS[3]}",
         f"ETCD_NONSENSE_TOKEN={SECRETS[4]}",
     )
