@@ -85,9 +85,12 @@ _would_start_docker() {
   case ${DOCKER_HOST:-} in '' | unix:///run/docker.sock | unix:///var/run/docker.sock) ;; *) return 1 ;; esac
   if read -r _name <"/proc/$(cat /run/docker.pid)/comm" && [ "$_name" = dockerd ]; then return 1; fi
   case $(systemctl is-active docker.socket docker.service) in
-    active?inactive | active?failed) ! pgrep -x dockerd ;;
+    active?inactive | active?failed) ;;
+    # Without D-Bus, only root can query systemd. A daemon that stops removes its pid file, and podman's socket is a link.
+    '') [ -S /run/docker.sock ] && [ ! -L /run/docker.sock ] && [ ! -e /run/docker.pid ] || return 1 ;;
     *) return 1 ;;
   esac
+  ! pgrep -x dockerd
 }
 _spare_stopped_docker() {
   case $1 in *docker*) ;; *) return ;; esac
