@@ -474,11 +474,11 @@ def _cure(step: s.Step, exit_code: int, said: str) -> str | None:
     if "No space left on device" in said or exit_code in (codes.NO_SPACE, codes.NO_REFLINK):
         first = _("free space on that filesystem of {node}", node=step.node)
     elif "Read-only file system" in said:
-        first = _("find out why that filesystem of {node} is read-only (`dmesg`), and remount it", node=step.node)
+        first = _("find out why that filesystem of {node} is read-only, and remount it", node=step.node)
     elif exit_code in (codes.STILL_RUNNING, codes.OCCUPIED, codes.NAME_TAKEN):
         first = _("stop whatever starts etcd on {node} (Rancher, RKE, a kubelet, cron)", node=step.node)
     elif exit_code in (codes.DIFFERS, codes.MISWRITTEN):
-        first = _("check the disk of {node} for errors (`dmesg`)", node=step.node)
+        first = _("check the disk of {node} for errors", node=step.node)
     elif exit_code == codes.NOT_OURS:
         first = _("make {path} on {node} a directory that belongs to root", path=step.paths.keep_root, node=step.node)
     elif exit_code == units.MADE_ANEW:

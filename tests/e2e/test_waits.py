@@ -18,6 +18,7 @@ from fleetrecover.records.journal import Journal
 from fleetrecover.remote import open_transport
 from fleetrecover.survey.collect import take_survey
 from tests.apply.test_stages import Onlooker
+from tests.e2e.advice import type_lines, with_sudo_password
 from tests.e2e.conftest import Fleet
 from tests.e2e.tool import leader_of
 from tests.fakes.drivers import recovery_driver
@@ -26,7 +27,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 
 def test_members_that_crash_at_each_start_end_the_wait_with_their_fatal_line(fleet: Fleet) -> None:
-    lab, tool = fleet(3, "3.2.21")
+    lab, tool = with_sudo_password(*fleet(3, "3.2.21"))
     for host in lab.hosts:  # etcd writes a file of that name to see whether it may write there
         lab.shell(host.name, "docker stop etcd && mkdir /var/lib/etcd/member/.touch")
     ran = tool.run("recover", "--yes", lab.name)
@@ -34,6 +35,8 @@ def test_members_that_crash_at_each_start_end_the_wait_with_their_fatal_line(fle
     assert ran.code == 21, ran.err
     assert "too few of etcd1, etcd2, etcd3 stay up" in said
     assert "C | etcdmain: cannot write to member directory" in said
+    assert "No member takes writes." in said
+    assert "cannot write to member directory" in type_lines(ran.err.rpartition("fleetrecover: ")[2])
 
 
 def test_another_voter_adds_the_member_that_the_first_refuses(fleet: Fleet, tmp_path: Path) -> None:
