@@ -317,7 +317,7 @@ def _further_notes(host: _Host, words: SshOptions) -> None:
     if words.config is not None:
         host.notes.append(
             _(
-                "Ansible uses the ssh configuration {config}. To use it too: export FLEETRECOVER_SSH_CONFIG={config}",
+                "Ansible uses the ssh configuration {config}. To use it too: `export FLEETRECOVER_SSH_CONFIG={config}`",
                 config=words.config,
             )
         )
