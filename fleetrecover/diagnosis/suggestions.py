@@ -61,7 +61,9 @@ class OnHost:
         words = ["ssh", "-t"] if sudo and not self.piped else ["ssh"]
         words += ["-p", str(port)] if port not in (None, 22) else []
         words += ["-i", str(key)] if key is not None else []
-        words += ["-o", f"UserKnownHostsFile={known}"] if known is not None else []
+        if known is not None:
+            # ssh splits this option at blanks, into several files.
+            words += ["-o", f'UserKnownHostsFile="{known}"' if " " in str(known) else f"UserKnownHostsFile={known}"]
         words += ["-J", gateway] if gateway not in (None, "none") else []
         words.append(f"{user}@{host.address}" if user else host.address)
         if sudo:

@@ -32,13 +32,13 @@ ELSEWHERE = SshSettings("root", 2222, Path("/keys/id"), Path("/keys/known hosts"
         (
             ELSEWHERE,
             Host("e", "h", user="ops", port=22, key=Path("/own"), gateway="none"),
-            ["ssh", "-t", "-i", "/own", "-o", "UserKnownHostsFile=/keys/known hosts", "ops@h", "sudo a && sudo b"],
+            ["ssh", "-t", "-i", "/own", "-o", 'UserKnownHostsFile="/keys/known hosts"', "ops@h", "sudo a && sudo b"],
         ),
         (
             ELSEWHERE,
             HOST,
             [
-                *("ssh", "-p", "2222", "-i", "/keys/id", "-o", "UserKnownHostsFile=/keys/known hosts"),
+                *("ssh", "-p", "2222", "-i", "/keys/id", "-o", 'UserKnownHostsFile="/keys/known hosts"'),
                 *("-J", "ops@gate:22", "root@10.0.0.1", "a && b"),
             ],
         ),
