@@ -360,7 +360,7 @@ def slow_start(host: str, user: str, commands: Sequence[Command], after: float, 
             commands=commands[0].name,
         ),
         hint=_(
-            "log in and try `time sudo -n true`. sudo may be waiting for DNS or LDAP. To wait longer, raise "
+            "log in and try `time sudo true`. sudo may be waiting for DNS or LDAP. To wait longer, raise "
             "connect_timeout under [ssh] in hosts.toml"
         ),
     )

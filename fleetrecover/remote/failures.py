@@ -337,7 +337,7 @@ def _not_in_known_hosts(target: Target, key: ShownKey, trust: Trust) -> HostKeyP
             "log in once and compare the fingerprint with the one on the node's console: `ssh -o "
             "UserKnownHostsFile={commands} {route}`, or collect it with `ssh-keyscan -p {port} {address}` over a "
             "network that you trust",
-            commands=_typed(files),
+            commands=_as_option(files),
             route=route(replace(target, own_known_hosts=False)),
             port=target.port,
             address=target.address,
@@ -387,6 +387,11 @@ def _other_kind(target: Target, key: ShownKey, trust: Trust, offered: Sequence[s
 def _typed(path: str) -> str:
     """A path as one word of a suggested command; a leading `~/` is left for the shell to expand."""
     return f"~/{shlex.quote(path[2:])}" if path.startswith("~/") else shlex.quote(path)
+
+
+def _as_option(path: str) -> str:
+    """A path as the value of ssh's `-o`, which splits it at blanks unless it has quotes of its own."""
+    return shlex.quote(f'"{path}"') if " " in path else _typed(path)
 
 
 def _first_file(target: Target) -> str:
@@ -599,5 +604,5 @@ def route(target: Target) -> str:
     jump = f"-J {target.gateway.user}@{target.gateway.address}:{target.gateway.port} " if target.gateway else ""
     port = f"-p {target.port} " if target.port != DEFAULT_PORT else ""
     key = f"-i {_typed(str(target.keys[0]))} " if target.must_load else ""
-    known = f"-o UserKnownHostsFile={_typed(_first_file(target))} " if target.own_known_hosts else ""
+    known = f"-o UserKnownHostsFile={_as_option(_first_file(target))} " if target.own_known_hosts else ""
     return f"{key}{known}{jump}{port}{target.user}@{target.address}"

@@ -163,9 +163,15 @@ def _run(argv: Sequence[str], host: str) -> tuple[int, str, str]:
         with suppress(ProcessLookupError):
             os.killpg(process.pid, signal.SIGKILL)
         process.communicate()
+        config = configured()
+        where = f"-F {shlex.quote(config)} " if config else ""
         raise InputError(
             _("{host}: `ssh -G` timed out after {ssh_config:g} s", host=host, ssh_config=limits.SSH_CONFIG),
-            hint=_("try `ssh -G {host}`. A `Match exec` command or a DNS lookup may be hanging", host=host),
+            hint=_(
+                "try `ssh {location}-G {host}`. A `Match exec` command or a DNS lookup may be hanging",
+                location=where,
+                host=host,
+            ),
         ) from None
     return process.returncode, out.decode("utf-8", "surrogateescape"), err.decode("utf-8", "replace")
 
