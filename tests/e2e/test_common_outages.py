@@ -79,7 +79,7 @@ def test_peers_behind_a_firewall(fleet, tmp_path, target):
 
 @pytest.mark.slow
 @types(manual.start_unit)
-def test_a_kubelet_that_fails_is_masked_or_is_stopped(newcomer):
+def test_a_kubelet_that_fails(newcomer):
     lab, operator = newcomer(1, "3.5.16", **KUBEADM)
     operator = operator.with_sudo_password()
     keys = with_a_past(lab)
@@ -92,6 +92,14 @@ def test_a_kubelet_that_fails_is_masked_or_is_stopped(newcomer):
     follow_until_etcd_is_back(operator, screen)
     assert_served(lab, keys)
 
+
+@pytest.mark.slow
+@types(manual.start_unit)
+def test_a_kubelet_that_is_masked_or_stopped(newcomer):
+    lab, operator = newcomer(1, "3.5.16", **KUBEADM)
+    operator = operator.with_sudo_password()
+    keys = with_a_past(lab)
+    operator.begin()
     lab.shell("etcd1", f"mv {systemd.SETTINGS}/kubelet.service /run/systemd/system/; systemctl daemon-reload")
     for verb, cause in (("mask --now", "kubelet is masked"), ("stop", "the kubelet is stopped on")):
         lab.shell("etcd1", f"systemctl {verb} kubelet")

@@ -45,11 +45,20 @@ client-transport-security:
   trusted-ca-file: {TLS}/server-ca.crt
   client-cert-auth: true
 END
-k3s --config-file=$db/etcd/config &
+k3s --config-file=$db/etcd/config >k3s.log 2>&1 &
 trap 'kill $!; wait' TERM
 wait $!
 """
+# Its certificates are in the container, and not in the volume.
+LIKE_RKE = f"""#!/bin/sh
+mkdir -p /etc/kubernetes/ssl; cd /etc/kubernetes/ssl; own=kube-etcd-127-0-0-1
+cat {TLS}/server-client.crt >$own.pem; cat {TLS}/server-client.key >$own-key.pem; cat {TLS}/server-ca.crt >kube-ca.pem
+exec k3s --name=etcd-master --data-dir=/var/lib/rancher/etcd/ --listen-client-urls=https://0.0.0.0:2379 \\
+  --advertise-client-urls=https://127.0.0.1:2379 --client-cert-auth --cert-file=$own.pem --key-file=$own-key.pem \\
+  --trusted-ca-file=kube-ca.pem
+"""
 IMAGES = {
+    "v2.1.7": (LIKE_RKE, "mv usr/bin/etcd usr/bin/k3s; mv usr/bin/etcdctl usr/bin/ours"),
     "v2.2.13": (CHILD.replace("\netcd ", "\nk3s "), "mv usr/bin/etcd usr/bin/k3s; mv usr/bin/etcdctl usr/bin/ours"),
     "v2.4.3": (CHILD, "true"),
     "stable": (EMBEDDED, "mv usr/bin/etcd usr/bin/k3s"),
@@ -92,8 +101,8 @@ class Rancher:
 
     def etcdctl(self, *words):
         tls = [f"--cacert={TLS}/server-ca.crt", f"--cert={TLS}/server-client.crt", f"--key={TLS}/server-client.key"]
-        program = "ours" if self.tag == "v2.2.13" else "etcdctl"
-        options = ["--endpoints=https://127.0.0.1:2379", *tls] if self.tag == "stable" else []
+        program = "ours" if self.tag in ("v2.1.7", "v2.2.13") else "etcdctl"
+        options = ["--endpoints=https://127.0.0.1:2379", *tls] if self.tag in ("v2.1.7", "stable") else []
         return self.lab.exec("etcd1", ["docker", "exec", self.name, program, *options, *words])
 
     def write(self, keys):
@@ -177,9 +186,24 @@ def test_damaged_files_are_named_and_recovered_by_the_printed_steps(newcomer, ta
     assert operator.type("fleetrecover diagnose").code == 0
 
 
-def test_an_image_without_etcdctl_is_not_called_empty_or_dead(newcomer):
-    rancher, operator = install(newcomer, "v2.2.13")
+def test_an_error_of_k3s_is_quoted_from_its_file_and_sound_data_stays_with_rancher(newcomer):
+    rancher, operator = install(newcomer, "stable")
+    fails = b"""#!/bin/sh
+echo 'time="2026-01-01T00:00:00Z" level=fatal msg="failed to find cpuset cgroup"' >k3s.log
+echo '2026/01/01 00:00:00 [FATAL] k3s exited with: exit status 1'; exit 1
+"""
+    rancher.lab.write("etcd1", "/root/entrypoint.sh", fails, "755")
+    rancher.sh(f"docker update --restart=no {NAME}; docker cp /root/entrypoint.sh {NAME}:/usr/bin/")
+    rancher.sh(f"docker restart {NAME}; docker wait {NAME}")
+    said = " ".join(operator.begin().text.split())
+    assert "k3s exited" in said and "cpuset cgroup" in said and "docker create" not in said
+
+
+@pytest.mark.parametrize("tag", ["v2.1.7", "v2.2.13"])
+def test_an_image_without_etcdctl_is_not_called_empty_or_dead(newcomer, tag):
+    rancher, operator = install(newcomer, tag)
     screen = operator.begin()
+    assert ("ETCDCTL_CACERT" in screen.text) == (tag == "v2.1.7") and "certificate" not in screen.text
     assert "etcdctl" in screen.text and "no WAL" not in screen.text and "quorum-lost" not in screen.headline
     rancher.assert_served()
 
