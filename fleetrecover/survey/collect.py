@@ -141,11 +141,14 @@ def _after_election(
     read: Callable[[], Survey], transport: Transport, sleep: Callable[[float], None], clock: Callable[[], float]
 ) -> Survey:
     """Return the survey that `read` takes, once members that may be electing a leader have had the time for it."""
+    began = time.time()
     survey = read()
     from fleetrecover.survivor.evidence import may_be_electing  # noqa: PLC0415 - imported while the nodes answer
 
     if not survey.healthy and any(map(_read_timed_out, survey.nodes)):
         # A member names its leader before the read. If the quorum was only just lost, it has noticed by now.
+        survey = read()
+    if any(_may_have_started(node, began) for node in survey.nodes):
         survey = read()
     electing = may_be_electing(survey)
     young = frozenset() if electing else just_started(survey)
@@ -178,6 +181,18 @@ def _complete(fleet: Fleet, transport: Transport, logs: bool, memory: ReadCache,
 def _read_timed_out(node: NodeFacts) -> bool:
     """Return whether a member named a leader, and then did not answer a linearizable read in time."""
     return node.status is not None and "deadline exceeded" in (node.status.problem or "")
+
+
+def _may_have_started(node: NodeFacts, since: float) -> bool:
+    """Return whether an etcd that did not respond may have written between the reads of its WAL and its database.
+
+    That looks like a WAL that has lost entries, for which the advice is a restore.
+    """
+    from fleetrecover.cluster.replica import Replica  # noqa: PLC0415 - imported while the nodes answer
+
+    on_its_clock = since + (node.clock_offset or 0.0) - limits.JUST_STARTED
+    has_written = any(file.mtime >= on_its_clock for file in node.signs)
+    return has_written and node.status is None and Replica.of(node).lost_wal_entries
 
 
 def _may_have_exited(node: NodeFacts) -> bool:

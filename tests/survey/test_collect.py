@@ -13,7 +13,7 @@ from fleetrecover import limits
 from fleetrecover.cluster.run_data import backup_is_evidence
 from fleetrecover.commands.probes import WalFile
 from fleetrecover.errors import FormatError, RemoteError, Unreachable
-from fleetrecover.facts import AWAITS_QUORUM, RESET, RESTORE, NodeFacts, Problem, RunDir, RunManifest
+from fleetrecover.facts import AWAITS_QUORUM, RESET, RESTORE, LastWrite, NodeFacts, Problem, RunDir, RunManifest
 from fleetrecover.model import Fleet, Host
 from fleetrecover.survey import collect
 from fleetrecover.survey.collect import REREADS, just_started, read_again, read_early, take_survey
@@ -21,7 +21,7 @@ from fleetrecover.survey.reader import NodeReader, read_remote_db
 from tests.etcd.writers import etcd_db
 from tests.fakes.local import LocalTransport
 from tests.fakes.logs import log
-from tests.fakes.surveys import container, node, status, survey
+from tests.fakes.surveys import container, database, node, status, survey
 from tests.fakes.transport import FakeTransport, failed
 from tests.survey.builders import sound
 from tests.survey.test_round_trips import live
@@ -46,6 +46,18 @@ def test_a_leader_that_was_named_before_a_read_timed_out_is_asked_for_again(lead
     [seen] = take_survey(Fleet("prod", (Host("etcd2", "10.0.0.2"),)), transport).nodes
     assert seen.status.leader_id == leader_then
     assert seen.status.problem == ("x is unhealthy: context deadline exceeded" if leader_then else "it has no leader")
+
+
+@pytest.mark.parametrize(("applied", "written", "read_twice"), [(20, 2**40, False), (22, 0, False), (22, 2**40, True)])
+def test_a_stopped_member_that_writes_its_database_past_its_wal_is_read_again(
+    monkeypatch, applied, written, read_twice
+):
+    db = database(6, applied=applied, stable=True)
+    stopped = survey(node(1, log(1, [(2, 20)]), db=db, signs=(LastWrite("db", written),), **STOPPED))
+    started = survey(node(1, log(1, [(2, 25)]), status=status(1, healthy=True, leader=1)))
+    surveys = iter([stopped, started])
+    monkeypatch.setattr(collect, "_complete", lambda *_: next(surveys))
+    assert bool(take_survey(stopped.fleet, FakeTransport({})).healthy) is read_twice
 
 
 class TestReadAgain:
