@@ -134,7 +134,9 @@ def test_hostile_nodes_and_planted_secrets(fleet: Fleet, tmp_path: Path) -> None
     for path in (html, plan, trace, *(path for path in tool.state.rglob("*") if path.is_file())):
         assert_quiet(str(path), path.read_text())
     traced = trace.read_text()
-    assert all(text in traced for text in ("hostname=etcd1", "before=***", "member-add", "Authentication (publickey)"))
+    hostname = lab.shell("etcd1", "uname -n").strip()
+    recorded = (f"hostname={hostname}", "before=***", "member-add", "Authentication (publickey)")
+    assert [text for text in recorded if text not in traced] == []
     assert not any(text in traced for text in (b64encode(SECRETS[6].encode()).decode(), SECRETS[6].encode().hex()))
     seen = lab.shell("etcd1", "cat /tmp/seen")
     assert "docker" in seen

@@ -401,7 +401,9 @@ def test_a_name_that_does_not_exist() -> None:
 
 @pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("greeting", [b"", b"SSH-2.0-Silent\r\n", b"SSH-2.0-"])
-def test_a_server_that_accepts_and_says_nothing(greeting: bytes) -> None:
+def test_a_server_that_accepts_and_says_nothing(greeting: bytes, request: pytest.FixtureRequest) -> None:
+    # ssh reports only a whole line.
+    is_heard = greeting.endswith(b"\n") if "openssh" in request.node.name else bool(greeting)
     with socket.create_server(("127.0.0.1", 0)) as server:
 
         def accept() -> None:
@@ -412,8 +414,9 @@ def test_a_server_that_accepts_and_says_nothing(greeting: bytes) -> None:
                     pass
 
         threading.Thread(target=accept, daemon=True).start()
-        error = refusal(nowhere(server.getsockname()[1]), Unreachable)
-    assert "accepted the connection, but sent nothing" in error.message
+        error = refusal(nowhere(server.getsockname()[1]), NotReady if is_heard else Unreachable)
+    expected = "answered, but the login timed out" if is_heard else "accepted the connection, but sent nothing"
+    assert expected in error.message
 
 
 @contextmanager
@@ -663,7 +666,7 @@ def test_a_sudo_that_never_comes_back(
     server = make_sshd(f"SetEnv PATH={tools}:/usr/bin:/bin")
     error = refusal(server.fleet(sudo=True, connect_timeout=1.0), SudoHangs)
     assert "for `sudo -n sh` to start for root" in error.message
-    assert "sudo -n true" in str(error.hint)
+    assert "time sudo true" in str(error.hint)
 
 
 @lab
