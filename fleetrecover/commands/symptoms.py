@@ -31,21 +31,21 @@ _FILTER = (
 )
 
 
-def with_log_file(log: Probe[str], path: str, lines: int) -> Probe[str]:
+def with_log_file(log: Command, path: str, lines: int) -> Probe[str]:
     """Read a log, and then the last lines of a file, if it exists."""
     # A container writes that directory, so a link there must not lead us to a file of the host.
     file = quote(path)
     return _followed_by(log, f"if [ -f {file} ] && [ ! -L {file} ]; then tail -n {lines} {file}; fi")
 
 
-def with_last_cleaned_run(log: Probe[str]) -> Probe[str]:
+def with_last_cleaned_run(log: Command) -> Probe[str]:
     """Read a log, and add a record for the end of the last run that `clean` has removed."""
     return _followed_by(log, f"[ ! -e {LAST_CLEANED_RUN} ] || stat -c '@%Y {RUN_ENDED}' {LAST_CLEANED_RUN}")
 
 
-def _followed_by(log: Probe[str], line: str) -> Probe[str]:
-    script = f"(\n{log.command.script}\n) || exit\nprintf '\\n%s\\n' {quote(NEXT_LOG)}\n{line}\n"
-    return Probe(replace(log.command, script=script), log.meaning)
+def _followed_by(log: Command, line: str) -> Probe[str]:
+    script = f"(\n{log.script}\n) || exit\nprintf '\\n%s\\n' {quote(NEXT_LOG)}\n{line}\n"
+    return Probe(replace(log, script=script), lambda result: result.text)
 
 
 def notable_lines(log: Command) -> Probe[str]:

@@ -28,7 +28,7 @@ def member_log(fleet: Fleet, node: NodeFacts, own: Container, lines: int) -> Pro
     rt = runtime_of(fleet, node.host)
     log = rt.logs(own.name, lines)
     if own.spec is not None and is_rancher(own.spec) and (file := rt.on_host(own.spec, rancher.K3S_LOG)):
-        return symptoms.with_log_file(log, file, lines)
+        return symptoms.with_log_file(log.command, file, lines)
     return log
 
 
@@ -37,7 +37,7 @@ def log_probe(fleet: Fleet, node: NodeFacts) -> Probe[str] | None:
     own = own_of(fleet, node)
     if own is None or own.lies_aside:
         return None
-    log = symptoms.with_last_cleaned_run(member_log(fleet, node, own, symptoms.LOG_LINES))
+    log = symptoms.with_last_cleaned_run(member_log(fleet, node, own, symptoms.LOG_LINES).command)
     return symptoms.notable_lines(log.command)
 
 
