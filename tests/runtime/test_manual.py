@@ -1,16 +1,14 @@
-"""Printed commands for other programs are built in one module, and a lab test types each kind."""
+"""Printed commands for other programs are typed by a lab test, and those that change something are built in one module."""
 
 import ast
-import inspect
 import re
-from pathlib import Path
 
 import pytest
 
 from fleetrecover.runtime import manual
+from tests.advised import advised, typed
 from tests.test_layers import MODULES, nodes_of
 
-E2E = Path(__file__).parents[1] / "e2e"
 CHANGING_VERBS = {"stop", "start", "rename", "remove", "autostart", "no_autostart", "copy_out", "get_image"}
 CHANGING_COMMAND = re.compile(
     r"`(?:sudo )?(?:rke |etcdutl |etcdctl (?!endpoint)|systemctl (?:start|stop|restart|enable|disable|daemon-reload)"
@@ -21,18 +19,40 @@ NOT_ADVICE = ("fleetrecover.lab", "fleetrecover.steps", "fleetrecover._legacy", 
 """The lab's own errors, the descriptions of what a plan runs, and help texts."""
 
 
-def typed_kinds():
-    for path in E2E.glob("test_*.py"):
-        for node in ast.walk(ast.parse(path.read_text())):
-            for call in node.decorator_list if isinstance(node, ast.FunctionDef) else ():
-                if isinstance(call, ast.Call) and ast.unparse(call.func) == "types":
-                    yield from (argument.attr for argument in call.args)
+NO_RKE = "RKE's own step: it needs the rke program and Rancher's images. test_printed_commands.py imitates its effect"
+NO_CRICTL = "neither Debian 12 nor conda-forge packages crictl; the same advice is typed for a kubelet on Docker"
+CANNOT_RUN = {
+    "manual.rke_up": NO_RKE,
+    "manual.rke_rotate_certificates": NO_RKE,
+    "PodManualCommands.etcdctl with crictl": NO_CRICTL,
+    "PodManualCommands.get_image with crictl": NO_CRICTL,
+    "PodManualCommands.list with crictl": NO_CRICTL,
+    "etcdctl alarm list": "it is printed for an alarm other than NOSPACE and CORRUPT, and no etcd has one",
+    "ssh-add -s {}": "it needs a PKCS#11 token",
+}
+"""Advice that no lab test types, and why."""
+
+NOT_TO_TYPE = {
+    "it names what fleetrecover ran, or a program's options or output": (
+        *("docker run", "docker run --gpus", "docker run --health-cmd", "podman run", "{} run"),
+        *("docker inspect", "docker image inspect", "{} inspect", "sudo -n sh", "ssh -G", "getent hosts"),
+    ),
+    "the advice is not to run it": ("docker compose up",),
+    "it is a sentence": ("ServiceManualCommands.get_image",),
+    "no rule prints it for a service, which keeps its name and has no files inside": (
+        "ServiceManualCommands.rename",
+        "ServiceManualCommands.copy_out",
+    ),
+}
+"""What the search finds, but is no advice."""
 
 
-def test_a_lab_test_types_every_kind_of_command():
-    functions = inspect.getmembers(manual, inspect.isfunction)
-    kinds = {name for name, each in functions if each.__module__ == manual.__name__ and not name.startswith("_")}
-    assert kinds == set(typed_kinds())
+@pytest.mark.long
+def test_every_advised_command_is_typed_on_the_lab_or_has_a_reason():
+    mentioned = [command for commands in NOT_TO_TYPE.values() for command in commands]
+    accounted = [*typed(), *CANNOT_RUN, *mentioned]
+    assert set(accounted) == advised()
+    assert len(accounted) == len(set(accounted))
 
 
 @pytest.mark.long
