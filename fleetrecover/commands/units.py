@@ -135,7 +135,12 @@ def stop_unit(cli: str, paths: RunPaths, unit: str, name: str, containers: Seque
         cid = quote(container)
         lines += [
             f"if said=$({docker} inspect --type container -f '{{{{.Name}}}}' {cid} 2>/dev/null); then",
-            f'  [ "${{said#/}}" = {quote(aside)} ] || {docker} rename {cid} {quote(aside)}',
+            f'  if [ "${{said#/}}" != {quote(aside)} ] && ! said=$({docker} rename {cid} {quote(aside)} 2>&1); then',
+            # Docker 20.10 cannot rename a container that waits for its restart. The unit has seen that one exit already.
+            '    case $said in *sandbox*"not found"*) ;; *) echo "$said" >&2; exit 1 ;; esac',
+            f"    {docker} stop -t 30 {cid} >/dev/null",
+            f"    {docker} rename {cid} {quote(aside)}",
+            "  fi",
             *([f"  {docker} unpause {cid} >/dev/null 2>&1 || true"] if paused else []),
             f"  {docker} stop -t 30 {cid} >/dev/null",
             "fi",
