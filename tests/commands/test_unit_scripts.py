@@ -57,7 +57,10 @@ find_it() { [ -f "$1" ] && { echo "$1"; return; }; grep -l "^$1 " * 2>/dev/null 
 for last; do :; done
 case $1 in
   inspect) id=$(find_it "$last"); [ -n "$id" ] || exit 1; cut -d' ' -f1 "$id" | sed 's,^,/,' ;;
-  rename) echo "docker rename $2 $3" >> ../told; state=$(cut -d' ' -f2 "$2"); echo "$3 $state" > "$2" ;;
+  rename) echo "docker rename $2 $3" >> ../told; state=$(cut -d' ' -f2 "$2")
+    [ "$state" != restarting ] || { echo 'Error response from daemon: sandbox 15a6 not found' >&2; exit 1; }
+    [ "$state" != conflicting ] || { echo 'Error response from daemon: Conflict' >&2; exit 1; }
+    echo "$3 $state" > "$2" ;;
   unpause) echo "docker unpause $2" >> ../told ;;
   stop) id=$(find_it "$last"); [ -n "$id" ] || exit 1
     echo "docker stop $(cut -d' ' -f1 "$id")" >> ../told; echo "$(cut -d' ' -f1 "$id") exited" > "$id" ;;
@@ -121,6 +124,16 @@ def world(shell: list[str], tmp_path: Path) -> World:
 
 
 ASIDE = ("abc", "etcd1.fleetrecover-r1", False)
+
+
+@pytest.mark.parametrize(
+    ("state", "code", "left"), [("restarting", 0, f"{ASIDE[1]} exited"), ("conflicting", 1, "etcd1 conflicting")]
+)
+def test_only_a_container_that_awaits_its_restart_is_stopped_before_it_is_renamed(world, state, code, left) -> None:
+    world.container("abc", "etcd1", state)
+    assert world.hold() == 0
+    world.mark.touch()
+    assert (world.stop(ASIDE), world.read("containers/abc")) == (code, left)
 
 
 def test_held_it_does_not_start_and_nothing_was_stopped(world: World) -> None:
