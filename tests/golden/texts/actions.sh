@@ -238,6 +238,7 @@ remove-run: at most 1800.0 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 [ -d /d.keep/r1 ] || exit 0
+[ /run/fleetrecover-cleaned -nt /d.keep/r1 ] || touch -r /d.keep/r1 /run/fleetrecover-cleaned 2>/dev/null || true
 for link in /d.keep/r1/wal-of-*; do
   [ -L "$link" ] || continue
   aside=$(readlink "$link"); top=${aside%/*}
@@ -692,6 +693,7 @@ remove-run: at most 1800.0 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 [ -d /d.keep/r1 ] || exit 0
+[ /run/fleetrecover-cleaned -nt /d.keep/r1 ] || touch -r /d.keep/r1 /run/fleetrecover-cleaned 2>/dev/null || true
 for link in /d.keep/r1/wal-of-*; do
   [ -L "$link" ] || continue
   aside=$(readlink "$link"); top=${aside%/*}

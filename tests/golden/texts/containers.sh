@@ -416,7 +416,7 @@ GOMAXPROCS=1 /usr/bin/podman version --format '{{.Client.Version}}'
 
 === container_logs
 container-logs: at most 20.0 s, 8388608 bytes, exit codes 0,1,125
-docker logs --tail 15 etcd 2>&1
+docker logs --tail 15 --timestamps etcd 2>&1
 
 === etcd_process
 etcd-process: at most 20.0 s, 8388608 bytes, exit codes 0

@@ -23,8 +23,10 @@ server-ready: at most 30.0 s, 8388608 bytes, exit codes 0
 state=$(systemctl is-active -- k3s)
 if [ "$state" != active ] || [ 6443 = 0 ] || ! command -v curl >/dev/null 2>&1; then echo "$state"; exit 0; fi
 cd 'it'"'"'s $HOME; a b'/tls || exit 1
+echo active
 curl -q --silent --noproxy '*' --max-time 10 --cacert server-ca.crt --cert client-admin.crt \
-  --key client-admin.key --output /dev/null --write-out 'active %{http_code}' https://127.0.0.1:6443/readyz || true
+  --key client-admin.key --output /dev/null --write-out '%{http_code}' https://127.0.0.1:6443/readyz
+echo " $?"
 
 === send_token
 server-token: at most 20.0 s, 8388608 bytes, exit codes 0

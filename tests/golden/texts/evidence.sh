@@ -28,13 +28,14 @@ echo "state=$(state /ca.pem CERTIFICATE)"
 === notable_lines
 recent-log: at most 20.0 s, 8388608 bytes, exit codes 0
 text=$(
-docker logs --tail 15 etcd 2>&1
+docker logs --tail 15 --timestamps etcd 2>&1
 
 ) || { printf '%s\n' "$text" >&2; exit 1; }
-printf '%s\n' "$text" | awk -v events='etcd Version: |starting an etcd server|Running: |ready to serve client requests|received (terminated|interrupt) signal|received signal; shutting down|(elected leader [0-9a-f]+|changed leader from [0-9a-f]+ to [0-9a-f]+) at term|slow fdatasync|sync duration of|"level":"(fatal|panic)"| C [|] |panic: ' -v warnings='"level":"(warn|error)"| [WE] [|] ' '
+printf '%s\n' "$text" | awk -v events='etcd Version: |starting an etcd server|Running: |ready to serve client requests|received (terminated|interrupt) signal|received signal; shutting down|(elected leader [0-9a-f]+|changed leader from [0-9a-f]+ to [0-9a-f]+) at term|slow fdatasync|sync duration of|"level":"(fatal|panic)"| C [|] |panic: |fatal error: | level=fatal |FATAL] |(^| )F[0-9]+ [0-9]+:|the kubelet has removed an earlier container with its log|a run of fleetrecover has ended' -v warnings='"level":"(warn|error)"| [WE] [|] |rejected connection.*tls: ' -v next_log='--- next log ---' '
+  $0 == next_log { line[NR] = $0; next }
   $0 ~ events { line[NR] = $0; delete line[event[++e % 200]]; event[e % 200] = NR; next }
   $0 ~ warnings { line[NR] = $0; delete line[warning[++w % 30]]; warning[w % 30] = NR }
-  END { for (n = 1; n <= NR; n++) if (n in line) print substr(line[n], 1, 400) }'
+  END { for (n = 1; n <= NR; n++) if (n in line) print substr(line[n], 1, 600) }'
 
 === flush_times
 flush-times: at most 20.0 s, 8388608 bytes, exit codes 0
@@ -134,7 +135,7 @@ if [ -L "$v/k3s/server/db/etcd" ] || [ -d "$v/k3s/server/db/etcd" ]; then
   sed -n -e 's/^name: */flag --name=/p' -e 's/^quota-backend-bytes: */flag --quota-backend-bytes=/p' \
     "$v/${d#/var/lib/rancher/}/config" 2>/dev/null || true
 elif [ -d "$v/etcd" ] && [ ! -e "$v/management-state/etcd" ]; then
-  echo "plain /var/lib/rancher/etcd"
+  echo "rke /var/lib/rancher/etcd"
 fi
 
 === rancher has_member_data

@@ -207,15 +207,16 @@ docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=et
 }
 FR_CRIO=CRI-O FR_DOCKER=Docker FR_PREFIX=fleetrecover-pod- FR_THEIRS='labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
 … pod-engine.sh
+FR_LINES=5 FR_REMOVED='the kubelet has removed an earlier container with its log'
+… pod-log.sh
 l="$a"/etcd.log
-if [ "$engine" = Docker ]; then
-  if [ -e "$l" ]; then id=fleetrecover-pod-etcd; else id=$(theirs | head -n 1); fi
-  [ -z "$id" ] || docker logs --tail 5 "$id" 2>&1
-  exit
+if [ "$engine" != Docker ]; then
+  if [ -e "$l" ]; then tail -n 5 "$l"; else log_from_files; fi
+elif [ -e "$l" ]; then
+  docker logs --tail 5 --timestamps fleetrecover-pod-etcd 2>&1
+else
+  theirs | log_from_docker
 fi
-# shellcheck disable=SC2012
-[ -e "$l" ] || l=$(ls -t /var/log/pods/kube-system_etcd*/etcd/*.log 2>/dev/null | head -n 1)
-[ -z "$l" ] || tail -n 5 "$l"
 
 === place
 start: at most 210.0 s, 8388608 bytes, exit codes 0

@@ -203,7 +203,18 @@ FR_NAME=kube-controller-manager FR_MARK=/var/lib/fleetrecover-paused FR_SECONDS=
 … controller-manager.sh
 run_timer '"'"''"'"' '"'"''"'"' 90 </dev/null
 ' | $(command -v setsid) sh >/dev/null 2>&1 3<&- 4>&- &
-pause 'fleetrecover undelete --namespace shop'
+pause 'fleetrecover undelete --namespace shop' 'host_process() {
+  for comm in $(grep -lsx "$1" /proc/[0-9]*/comm); do
+    if [ "${comm%/comm}/net/dev" -ef /proc/1/net/dev ]; then echo "${comm%/comm}"; return; fi
+  done
+}
+flush() {
+sync -d "$1" 2>/dev/null || dd if=/dev/null conv=fsync 2>/dev/null 1<"$1" || [ ! -e "$1" ] || sync
+}
+FR_NAME=kube-controller-manager FR_MARK=/var/lib/fleetrecover-paused FR_SECONDS=120
+… controller-manager.sh
+after_boot
+'
 undo: -
 
 === renew_pause
@@ -211,7 +222,17 @@ renew-pause: at most 20.0 s, 8388608 bytes, exit codes 0
 shown: extend the pause of kube-controller-manager
 set -eu
 umask 077
-if { echo $$ >>/var/lib/fleetrecover-paused.timer.token/renewed; } 2>/dev/null; then echo paused; fi
+host_process() {
+  for comm in $(grep -lsx "$1" /proc/[0-9]*/comm); do
+    if [ "${comm%/comm}/net/dev" -ef /proc/1/net/dev ]; then echo "${comm%/comm}"; return; fi
+  done
+}
+flush() {
+sync -d "$1" 2>/dev/null || dd if=/dev/null conv=fsync 2>/dev/null 1<"$1" || [ ! -e "$1" ] || sync
+}
+FR_NAME=kube-controller-manager FR_MARK=/var/lib/fleetrecover-paused FR_SECONDS=120
+… controller-manager.sh
+if is_stopped && { echo $$ >>/var/lib/fleetrecover-paused.timer.token/renewed; } 2>/dev/null; then echo paused; fi
 undo: -
 
 === resume_controllers

@@ -177,7 +177,17 @@ r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_
 
 i=$(named etcd)
 [ -n "$i" ] || exit 0
-journalctl --no-pager --quiet --output=cat --lines=5 --unit="${i%%+*}" 2>&1 || true
+unit=${i%%+*}
+FR_LINES=5 FR_NEXT_LOG='--- next log ---'
+… journal.sh
+
+[ "$i" = "$unit" ] && inner "$unit" && [ "$own" = rke2 ] || exit 0
+echo "$FR_NEXT_LOG"
+m=/etc/kubernetes/manifests
+pod_names() { sed -n "s/^  name: *[^a-z0-9]*\([a-z0-9.-]*\).*/\1/p" "$@" 2>/dev/null || true; }; label() { echo "$2" | sed -n "s/.*io.kubernetes.pod.$1\": *\"\([^\"]*\).*/\1/p" | head -n 1; }; member() { others=; if pod_names "$m"/* "$m.fleetrecover"/* | grep -qx etcd; then others=$(pod_names "$m"/*); fi; while read -r one; do said=$("$@" "$one" 2>/dev/null) || said=; case $(label uid "$said") in *-*) continue ;; esac; pod=$(label name "$said"); for other in $others; do case $pod in "$other"-*) [ "$other" = etcd ] || continue 2 ;; esac; done; echo "$one"; done; }
+FR_LINES=5 FR_REMOVED='the kubelet has removed an earlier container with its log'
+… pod-log.sh
+log_from_files
 
 === neighbours
 neighbours: at most 40.0 s, 8388608 bytes, exit codes 0

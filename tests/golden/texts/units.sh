@@ -101,7 +101,11 @@ export LC_ALL=C
 systemctl show -p DropInPaths -- etcd.service | grep -qF /etc/systemd/system/etcd.service.d/50-fleetrecover.conf || exit 76
 [ -e /d.keep/r1/fenced ] || exit 76
 if said=$(docker inspect --type container -f '{{.Name}}' c0 2>/dev/null); then
-  [ "${said#/}" = etcd.kept0 ] || docker rename c0 etcd.kept0
+  if [ "${said#/}" != etcd.kept0 ] && ! said=$(docker rename c0 etcd.kept0 2>&1); then
+    case $said in *sandbox*"not found"*) ;; *) echo "$said" >&2; exit 1 ;; esac
+    docker stop -t 30 c0 >/dev/null
+    docker rename c0 etcd.kept0
+  fi
   docker stop -t 30 c0 >/dev/null
 fi
 systemctl stop -- etcd.service
@@ -122,16 +126,28 @@ export LC_ALL=C
 systemctl show -p DropInPaths -- etcd.service | grep -qF /etc/systemd/system/etcd.service.d/50-fleetrecover.conf || exit 76
 [ -e /d.keep/r1/fenced ] || exit 76
 if said=$(docker inspect --type container -f '{{.Name}}' c0 2>/dev/null); then
-  [ "${said#/}" = etcd.kept0 ] || docker rename c0 etcd.kept0
+  if [ "${said#/}" != etcd.kept0 ] && ! said=$(docker rename c0 etcd.kept0 2>&1); then
+    case $said in *sandbox*"not found"*) ;; *) echo "$said" >&2; exit 1 ;; esac
+    docker stop -t 30 c0 >/dev/null
+    docker rename c0 etcd.kept0
+  fi
   docker stop -t 30 c0 >/dev/null
 fi
 if said=$(docker inspect --type container -f '{{.Name}}' c1 2>/dev/null); then
-  [ "${said#/}" = etcd.kept1 ] || docker rename c1 etcd.kept1
+  if [ "${said#/}" != etcd.kept1 ] && ! said=$(docker rename c1 etcd.kept1 2>&1); then
+    case $said in *sandbox*"not found"*) ;; *) echo "$said" >&2; exit 1 ;; esac
+    docker stop -t 30 c1 >/dev/null
+    docker rename c1 etcd.kept1
+  fi
   docker unpause c1 >/dev/null 2>&1 || true
   docker stop -t 30 c1 >/dev/null
 fi
 if said=$(docker inspect --type container -f '{{.Name}}' c2 2>/dev/null); then
-  [ "${said#/}" = etcd.kept2 ] || docker rename c2 etcd.kept2
+  if [ "${said#/}" != etcd.kept2 ] && ! said=$(docker rename c2 etcd.kept2 2>&1); then
+    case $said in *sandbox*"not found"*) ;; *) echo "$said" >&2; exit 1 ;; esac
+    docker stop -t 30 c2 >/dev/null
+    docker rename c2 etcd.kept2
+  fi
   docker unpause c2 >/dev/null 2>&1 || true
   docker stop -t 30 c2 >/dev/null
 fi
