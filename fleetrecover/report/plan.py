@@ -90,9 +90,9 @@ def _changed_flags(survey: Survey, host: str, launch: Launch) -> str:
     command = " ".join([*program, *changed, "…"])
     removed = sorted(_flag_names(old) - _flag_names(new))
     if len(removed) > _NAMED_FLAGS:
-        return _("{command} (and {count} flags removed)", command=command, count=len(removed))
+        return f"{command}\n" + _("# without {count} other flags", count=len(removed))
     if removed:
-        return _("{command} (without {flags})", command=command, flags=", ".join(removed))
+        return f"{command}\n" + _("# without {flags}", flags=", ".join(removed))
     return command
 
 
@@ -110,8 +110,8 @@ def _command_lines(commands: Sequence[str], width: int) -> list[str]:
     wrapper = textwrap.TextWrapper(width, _COMMAND, _CONTINUED, break_long_words=False, break_on_hyphens=False)
     lines: list[str] = []
     for command in commands:
-        follows_short_command = bool(lines) and not lines[-1].startswith(_CONTINUED)
-        if follows_short_command and cell_len(f"{lines[-1]}; {command}") <= width:
+        follows_short_command = bool(lines) and not lines[-1].startswith((_CONTINUED, f"{_COMMAND}#"))
+        if follows_short_command and not command.startswith("#") and cell_len(f"{lines[-1]}; {command}") <= width:
             lines[-1] += f"; {command}"
         else:
             lines += wrapper.wrap(command)

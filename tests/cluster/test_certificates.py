@@ -54,7 +54,11 @@ def test_an_unreadable_certificate_has_a_reason_and_is_not_expired(
 
 def test_a_certificate_is_parsed_even_if_its_key_is_missing() -> None:
     found = read(pem(), key="missing")
-    assert (found.subject, found.problem, found.faults) == ("n", None, (FileFault(FILES.key, "is missing"),))
+    assert (found.subject, found.problem, found.faults) == (
+        "n",
+        None,
+        (FileFault(FILES.key, "is missing", absent=True),),
+    )
 
 
 @pytest.mark.parametrize(

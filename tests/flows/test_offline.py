@@ -296,6 +296,13 @@ def test_a_survey_of_the_sixth_format_has_missing_programs_symptoms_and_absent_d
     assert (second.data.absent.path, second.data.absent.source) == ("/var/lib/etcd", "/etc/fstab")
 
 
+def test_a_survey_of_the_seventh_format_has_unused_mounts_and_the_source_of_certificates() -> None:
+    saved = offline.read(Path(__file__).parent / "saved/survey-format-7.json")
+    first, second, *_ = saved.survey.nodes
+    assert (saved.version, first.wrapper_failed, first.data.unused_mount.at_boot) == (7, True, False)
+    assert second.donor == first.name
+
+
 def test_a_survey_of_the_fourth_format_says_why_etcd_exited() -> None:
     saved = offline.read(Path(__file__).parent / "saved/survey-format-4.json")
     first = saved.survey.nodes[0]

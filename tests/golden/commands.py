@@ -198,6 +198,9 @@ def _evidence() -> Iterator[Made]:
     files = evidence.CertificateFiles("/c.pem", "/k.pem", "/ca.pem")
     yield "certificates", evidence.certificates([files])
     yield "notable_lines", symptoms.notable_lines(containers.container_logs("docker", "etcd").command)
+    log = containers.container_logs("docker", "etcd").command
+    yield "with_log_file", symptoms.with_log_file(log, SHELL_ODD, 50)
+    yield "with_last_cleaned_run", symptoms.with_last_cleaned_run(log)
     yield "flush_times", symptoms.flush_times("https://127.0.0.1:2379", files)
     yield "stoppers", symptoms.stoppers()
     yield "foreign_files", symptoms.foreign_files("etcd", [SHELL_ODD], ["/key.pem"])

@@ -37,6 +37,24 @@ printf '%s\n' "$text" | awk -v events='etcd Version: |starting an etcd server|Ru
   $0 ~ warnings { line[NR] = $0; delete line[warning[++w % 30]]; warning[w % 30] = NR }
   END { for (n = 1; n <= NR; n++) if (n in line) print substr(line[n], 1, 600) }'
 
+=== with_log_file
+container-logs: at most 20.0 s, 8388608 bytes, exit codes 0,1,125
+(
+docker logs --tail 15 --timestamps etcd 2>&1
+
+) || exit
+printf '\n%s\n' '--- next log ---'
+if [ -f 'it'"'"'s $HOME; a b' ] && [ ! -L 'it'"'"'s $HOME; a b' ]; then tail -n 50 'it'"'"'s $HOME; a b'; fi
+
+=== with_last_cleaned_run
+container-logs: at most 20.0 s, 8388608 bytes, exit codes 0,1,125
+(
+docker logs --tail 15 --timestamps etcd 2>&1
+
+) || exit
+printf '\n%s\n' '--- next log ---'
+[ ! -e /run/fleetrecover-cleaned ] || stat -c '@%Y a run of fleetrecover has ended' /run/fleetrecover-cleaned
+
 === flush_times
 flush-times: at most 20.0 s, 8388608 bytes, exit codes 0
 command -v curl >/dev/null || exit 0
