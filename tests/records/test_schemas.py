@@ -47,7 +47,7 @@ from tests.fakes.nodes import FakeFleet
 from tests.flows.builders import survey_with_private_names
 from tests.golden.standins import catalogue
 from tests.golden.terminals import SHOTS, seen_on
-from tests.schemas import HOME, check, schema, wrong
+from tests.schemas import HOME, check, schema, violations
 from tests.worlds.breaks import draw
 
 
@@ -155,8 +155,8 @@ def test_the_validator_can_fail() -> None:
         {**good, "runs": [3]},
         {**good, "runs": {}},
     ):
-        assert wrong(bad, schema("runs"), schema("runs"), "x"), bad
-    assert wrong("A b", {"pattern": "^[a-z]+$"}, {}, "x") and wrong(3, {"enum": [4]}, {}, "x")
+        assert violations(bad, schema("runs")), bad
+    assert violations("A b", {"pattern": "^[a-z]+$"}) and violations(3, {"enum": [4]})
     for path in sorted(HOME.glob("*.json")):
         assert schema(path.stem)["$id"] == f"{path.stem}-{2 if path.stem == 'saved-survey' else 1}"
 
