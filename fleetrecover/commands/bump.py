@@ -165,4 +165,7 @@ def patch_database(paths: RunPaths, part: str, patches: Sequence[Patch]) -> Acti
 def patch_shown(paths: RunPaths, part: str) -> str:
     """Return `patch_database` as a plan shows it. The bytes are known only once the log has been applied."""
     database = quote(posixpath.join(paths.at(part), DATABASE))
-    return f"dd of={database} conv=notrunc   (sets finishedCompactRev and scheduledCompactRev in the bucket meta)"
+    return _(
+        "dd of={database} conv=notrunc   (sets finishedCompactRev and scheduledCompactRev in the bucket meta)",
+        database=database,
+    )
