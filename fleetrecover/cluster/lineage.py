@@ -20,7 +20,7 @@ from fleetrecover.cluster.run_data import adopted, moves
 from fleetrecover.cluster.runs import Run, run_of, runs_of
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.seed import MARGIN
-from fleetrecover.facts import RESET, KeptData, NodeFacts, Restored, RunDir, Survey
+from fleetrecover.facts import RESET, KeptData, NodeFacts, Proof, Restored, RunDir, Survey
 from fleetrecover.language import _, formatted, ngettext
 from fleetrecover.util.timestamps import seconds
 
@@ -396,24 +396,58 @@ def _written_since_reset(survey: Survey, run: str, moving: Sequence[NodeFacts], 
     survivor = survey.at_hand(name)
     run_dir = survivor.keep(run) if survivor is not None else None
     if survivor is None or run_dir is None:
-        return UndoChange(None)
+        return UndoChange(None)  # only the survivor records the revision to count from
     if run_dir.proof is None:
-        # An undo moves the proof away once the copy is out. Other nodes may still have what was written to that copy.
-        return UndoChange(None if run_dir.undoing or run_dir.undone else 0)
-    if any(status.cluster_id != run_dir.proof.cluster_id for status in survey.serving) or rebootstrapped_since(survey):
-        return UndoChange(None)  # a restore has started another cluster since
+        return _written_without_proof(run_dir)
+    if _is_replaced(survey, run_dir.proof):
+        return UndoChange(None)
     members = _recovered(survey, survivor, run)
     if not members:
-        others = [node for node in moving if node is not survivor and node.has_member]
-        in_place = survivor.has_member and adopted(survivor, run)
-        return UndoChange(None if in_place or (others and _joined_by(others, run)) else 0)
-    now = _highest_in_place(members)
-    original = next((data for data in run_dir.kept or () if is_original(data)), None)
-    ends = [n.serves.commit if n.serves else n.log.last.index if n.log else 0 for n in members]
-    entries = max(0, max(ends) - original.index) if original is not None and original.index is not None else None
-    if now is not None and now >= run_dir.proof.served:
-        now -= run_dir.proof.bump
-    return UndoChange(None if now is None else max(0, now - run_dir.proof.revision), entries, _gain(after, now))
+        return _written_without_members(survivor, run, moving)
+    now = _revision_without_bump(members, run_dir.proof)
+    revisions = None if now is None else max(0, now - run_dir.proof.revision)
+    return UndoChange(revisions, _entries_since_backup(members, run_dir), _gain(after, now))
+
+
+def _written_without_proof(run_dir: RunDir) -> UndoChange:
+    """A copy that was never verified was never started. But an undo moves the proof away, and joiners may have writes."""
+    return UndoChange(None if run_dir.undoing or run_dir.undone else 0)
+
+
+def _is_replaced(survey: Survey, proof: Proof) -> bool:
+    """Return whether another cluster has started since the reset. Its revisions cannot be compared with the proof's."""
+    has_other_id = any(status.cluster_id != proof.cluster_id for status in survey.serving)
+    return has_other_id or bool(rebootstrapped_since(survey))
+
+
+def _written_without_members(survivor: NodeFacts, run: str, moving: Sequence[NodeFacts]) -> UndoChange:
+    """No member of the reset cluster can be read. Its writes are unknown if any host still has data from it."""
+    if survivor.has_member and adopted(survivor, run):
+        return UndoChange(None)
+    others = [node for node in moving if node is not survivor and node.has_member]
+    return UndoChange(None if _joined_by(others, run) else 0)
+
+
+def _revision_without_bump(members: Sequence[NodeFacts], proof: Proof) -> int | None:
+    """Return the members' highest revision, less the revisions that the bump skipped: those are not writes."""
+    revision = _highest_in_place(members)
+    if revision is not None and revision >= proof.served:
+        return revision - proof.bump
+    return revision
+
+
+def _entries_since_backup(members: Sequence[NodeFacts], run_dir: RunDir) -> int | None:
+    """Return how far the members' logs reach beyond the survivor's backup; None if that is unreadable."""
+    original = next(filter(is_original, run_dir.kept or ()), None)
+    if original is None or original.index is None:
+        return None
+    last = original.index
+    for node in members:
+        if node.serves:
+            last = max(last, node.serves.commit)
+        elif node.log:
+            last = max(last, node.log.last.index)
+    return last - original.index
 
 
 def _joined_by(nodes: Iterable[NodeFacts], run: str) -> bool:

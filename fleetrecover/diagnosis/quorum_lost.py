@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
+from functools import cached_property
 from itertools import combinations
 
 from fleetrecover.cluster.histories import histories
@@ -60,67 +61,160 @@ from fleetrecover.survivor.evidence import candidates_of, choose, discount_earli
 from fleetrecover.survivor.startable import startable
 
 
+@dataclass(frozen=True)
+class _Outage:
+    """The inputs of the rules below. Each rule returns a diagnosis, or None to pass the outage on to the next rule."""
+
+    survey: Survey
+    options: RecoverOptions
+    members: tuple[ClusterMember, ...]
+    candidates: tuple[Candidate, ...]
+    bootstrapped: Mapping[str, str]  # the hosts that started a new, empty cluster
+    findings: list[Finding]
+    run: ActiveRun | None
+
+    def blocked_by(self, cause: Finding, choice: Choice | NoChoice | None = None) -> Diagnosis:
+        """Return the diagnosis that `cause` allows no safe remedy."""
+        chosen = choice if isinstance(choice, Choice) else None
+        return blocked(cause, self.members, chosen, self.findings, self.run)
+
+    @cached_property
+    def possibly_serving(self) -> Sequence[str]:
+        """The hosts whose running etcd could not be queried, if they may be a working quorum."""
+        running = running_voters(self.survey, self.members)
+        if not can_elect(self.survey, self.members, running, sure=True):
+            return ()
+        return unqueried_quorum(self.survey, self.members)
+
+    def startable_hosts(self, choice: Choice | NoChoice) -> tuple[str, ...]:
+        """Return the hosts that may start on their own data. `--survivor` asks for a reset instead."""
+        if isinstance(choice, NoChoice) or self.options.survivor is not None:
+            return ()
+        disqualified = frozenset(each.host for each in choice.aside)
+        return startable(self.survey, self.options, self.members, disqualified)
+
+
 def without_quorum(survey: Survey, wish: RecoverOptions, found: list[Finding], run: ActiveRun | None) -> Diagnosis:
     """Diagnose an unavailable cluster. `found` are the findings so far, and `run` is the open run."""
-    candidates = candidates_of(survey, wish)
-    anew = rebootstrapped(survey)
-    candidates = tuple(candidate for candidate in candidates if candidate.host not in anew)
-    known = known_members(survey, candidates)
-    validate_options(survey, wish, accountable(survey, wish, known))
+    bootstrapped = rebootstrapped(survey)
+    candidates = tuple(each for each in candidates_of(survey, wish) if each.host not in bootstrapped)
+    members = known_members(survey, candidates)
+    validate_options(survey, wish, accountable(survey, wish, members))
     if run is not None:
-        able = run.survivor not in wish.dead and any(node.log is not None for node in survey.nodes)
-        found.append(run_finding(run, able=able))
-    # A member that reports a leader has a quorum behind it: a reset would create a second cluster.
-    led = leader_finding(survey, known)
-    if led is not None:
-        return blocked(_stalled_finding(survey.nodes) or led, known, None, found, run)
-    # With expired certificates the recovered cluster could not form a quorum either.
-    late = expired_quorum_finding(survey)
-    # If only hosts without data have them, those are left out.
-    if late is not None and any(any(validity_findings(survey, node)) for node in survey.nodes if node.has_member):
-        shut_out = blocked(late, known, None, found, run)
-        return shut_out if any(node.up for node in survey.nodes) else replace(shut_out, verdict=Verdict.QUORUM_LOST)
-    restoring = restore_open(run, known, found)
+        can_resume = run.survivor not in wish.dead and any(node.log is not None for node in survey.nodes)
+        found.append(run_finding(run, able=can_resume))
+    outage = _Outage(survey, wish, members, candidates, bootstrapped, found, run)
+    return (
+        _if_a_leader_is_reported(outage)
+        or _if_certificates_expired(outage)
+        or _if_a_run_is_open(outage)
+        or _by_choice_of_survivor(outage)
+    )
+
+
+def _if_a_leader_is_reported(outage: _Outage) -> Diagnosis | None:
+    """A member that reports a leader has a quorum behind it, so a reset would create a second cluster."""
+    leader = leader_finding(outage.survey, outage.members)
+    if leader is None:
+        return None
+    return outage.blocked_by(_stalled_finding(outage.survey.nodes) or leader)
+
+
+def _if_certificates_expired(outage: _Outage) -> Diagnosis | None:
+    """With expired certificates, the recovered cluster could not form a quorum either."""
+    survey = outage.survey
+    expired = expired_quorum_finding(survey)
+    if expired is None:
+        return None
+    with_data = [node for node in survey.nodes if node.has_member]
+    if not any(any(validity_findings(survey, node)) for node in with_data):
+        return None  # only hosts without data have them, and those are left out
+    diagnosis = outage.blocked_by(expired)
+    if any(node.up for node in survey.nodes):
+        return diagnosis  # a running member may still serve the connections that it has
+    return replace(diagnosis, verdict=Verdict.QUORUM_LOST)
+
+
+def _if_a_run_is_open(outage: _Outage) -> Diagnosis | None:
+    """A run that has moved data must end as it began, because the disks no longer show what it chose from."""
+    run = outage.run
+    restoring = restore_open(run, outage.members, outage.findings)
     if restoring is not None:
         return restoring
-    repairing = run is not None and run.kind == Remedy.REPAIR  # a repair fixes no survivor, so diagnose from scratch
-    if run is not None and run.pinned and not repairing:
-        return resume(survey, wish, known, candidates, found, run)
-    away = unaccounted(survey, wish, known)
-    mute = unqueried_quorum(survey, known)
-    if not can_elect(survey, known, running_voters(survey, known), sure=True):
-        mute = ()  # these members cannot elect a leader, so they are not serving
-    choice = discount_earlier_runs(survey, _choose_able(survey, wish, candidates, known, anew))
-    choice = discarding_databases(survey, wish, choice) if isinstance(choice, Choice) else choice
-    found += choice_findings(survey, choice)
-    chosen = choice if isinstance(choice, Choice) else None
-    found += [misplaced_finding(survey, one) for one in misplaced(survey, known)]
-    if away:  # an unreachable voter may be serving on the other side of a partition
-        return blocked(_away_finding(survey, wish, known, away), known, chosen, found, run)
-    apart = _histories_finding(survey, choice, mute)
-    if apart is not None:  # only the operator may choose between diverged logs
-        return blocked(apart, known, chosen, found, run)
-    ready: tuple[str, ...] = ()
-    if chosen is not None and wish.survivor is None:
-        ready = startable(survey, wish, known, frozenset(each.host for each in chosen.aside))
-    separated = separation_finding(survey, known, ready)
-    running = [survey.node(name) for name in ready if survey.node(name).up]
-    if separated is None and can_elect(survey, known, [node.name for node in running]):
-        separated = _stalled_finding(survey.nodes)  # there is nothing to start
-    if separated is not None:
-        waiting = blocked(separated, known, chosen, found, run)
-        return waiting if mute else replace(waiting, verdict=Verdict.QUORUM_LOST)
-    # Running members that could not be queried may be a working quorum. Only a restart on their own data is safe then.
-    restarts = all(name in ready and survey.node(name).runs_with_old_ca for name in mute)
-    if mute and not (restarts and can_elect(survey, known, ready)):
-        return blocked(unresponsive_finding(survey, mute), known, chosen, found, run)
+    if run is None or not run.pinned or run.kind == Remedy.REPAIR:  # a repair has chosen no survivor
+        return None
+    return resume(outage.survey, outage.options, outage.members, outage.candidates, outage.findings, run)
+
+
+def _by_choice_of_survivor(outage: _Outage) -> Diagnosis:
+    """Choose the survivor, and then try the rules that block a recovery whichever member that is."""
+    survey, options, members = outage.survey, outage.options, outage.members
+    choice = _choose_able(survey, options, outage.candidates, members, outage.bootstrapped)
+    choice = discount_earlier_runs(survey, choice)
+    if isinstance(choice, Choice):
+        choice = discarding_databases(survey, options, choice)
+    outage.findings.extend(choice_findings(survey, choice))
+    outage.findings.extend(misplaced_finding(survey, each) for each in misplaced(survey, members))
+    for rule in (_if_voters_are_unreachable, _if_logs_diverged, _if_members_fail_to_elect, _if_a_quorum_may_serve):
+        diagnosis = rule(outage, choice)
+        if diagnosis is not None:
+            return diagnosis
     if isinstance(choice, NoChoice):
-        unread = unread_finding(survey, wish, None)
-        if unread is not None:  # it is too early to advise a snapshot
-            return blocked(unread, known, None, _without(found, unread), run)
-        other = choose(survey, replace(wish, survivor=None), candidates, known, anew) if wish.survivor else None
-        return _with_nobody(survey, wish, known, choice, other, found, run)
-    return _with_choice(survey, wish, known, choice, found, run)
+        return _without_candidate(outage, choice)
+    return _with_choice(survey, options, members, choice, outage.findings, outage.run)
+
+
+def _if_voters_are_unreachable(outage: _Outage, choice: Choice | NoChoice) -> Diagnosis | None:
+    """An unreachable voter may be serving on the other side of a partition."""
+    unreachable = unaccounted(outage.survey, outage.options, outage.members)
+    if not unreachable:
+        return None
+    return outage.blocked_by(_away_finding(outage.survey, outage.options, outage.members, unreachable), choice)
+
+
+def _if_logs_diverged(outage: _Outage, choice: Choice | NoChoice) -> Diagnosis | None:
+    """Each side may have acknowledged writes, so only the operator may choose between them."""
+    diverged = _histories_finding(outage.survey, choice, outage.possibly_serving)
+    if diverged is None:
+        return None
+    return outage.blocked_by(diverged, choice)
+
+
+def _if_members_fail_to_elect(outage: _Outage, choice: Choice | NoChoice) -> Diagnosis | None:
+    """Members that cannot talk to each other, or whose disks stall, would fail in the same way after a recovery."""
+    survey, ready = outage.survey, outage.startable_hosts(choice)
+    cause = separation_finding(survey, outage.members, ready)
+    running = [name for name in ready if survey.node(name).up]
+    if cause is None and can_elect(survey, outage.members, running):
+        cause = _stalled_finding(survey.nodes)  # there is nothing to start
+    if cause is None:
+        return None
+    diagnosis = outage.blocked_by(cause, choice)
+    return diagnosis if outage.possibly_serving else replace(diagnosis, verdict=Verdict.QUORUM_LOST)
+
+
+def _if_a_quorum_may_serve(outage: _Outage, choice: Choice | NoChoice) -> Diagnosis | None:
+    """Running members that could not be queried may be a working quorum. Only a restart on their own data is safe."""
+    survey, unqueried = outage.survey, outage.possibly_serving
+    if not unqueried:
+        return None
+    ready = outage.startable_hosts(choice)
+    need_only_restart = all(name in ready and survey.node(name).runs_with_old_ca for name in unqueried)
+    if need_only_restart and can_elect(survey, outage.members, ready):
+        return None
+    return outage.blocked_by(unresponsive_finding(survey, unqueried), choice)
+
+
+def _without_candidate(outage: _Outage, choice: NoChoice) -> Diagnosis:
+    """A WAL that could not be read may still be eligible. A snapshot is advised only if there is no such WAL."""
+    survey, options, members = outage.survey, outage.options, outage.members
+    unread = unread_finding(survey, options, None)
+    if unread is not None:
+        return blocked(unread, members, None, _without(outage.findings, unread), outage.run)
+    default = None
+    if options.survivor:
+        default = choose(survey, replace(options, survivor=None), outage.candidates, members, outage.bootstrapped)
+    return _with_nobody(survey, options, members, choice, default, outage.findings, outage.run)
 
 
 def _stalled_finding(nodes: Sequence[NodeFacts]) -> Finding | None:

@@ -23,61 +23,102 @@ class StartOrder:
 
 
 def who_starts(survey: Survey, run: str, todo: Sequence[NodeFacts]) -> StartOrder:
-    """Decide which members start after an undo, so that no quorum can form without the committed data.
-
-    A member without data would bootstrap a new cluster, or vote without the entries that it acknowledged. Members
-    behind the best commit index are normal while they are a minority; if they could form a quorum, one of them has lost
-    data. An instance with --force-new-cluster would drop every other member at each start.
-    """
+    """Decide which members start after an undo, so that no quorum can form without the committed data."""
     disks = {node.name: _after(node, run) for node in survey.nodes if node.accessible}
-    known = {name: disk for name, disk in disks.items() if disk is not None and disk.commit is not None}
-    best = max(
-        known,
-        key=lambda name: (Replica.kept(known[name]).has_revisions, known[name].commit or 0, known[name].revision or 0),
-        default=None,
+    stopped = _never_started(survey, run, todo, disks)
+    ranking = _rank(disks)
+    if ranking is None:
+        return StartOrder(None, stopped)
+    against_all = _reason_against_any_start(survey, run, ranking)
+    if against_all is not None:
+        return StartOrder(None, {node.name: against_all for node in todo} | stopped)
+    for node in todo:
+        reason = _reason_against_start(node.name, ranking)
+        if reason is not None:
+            stopped[node.name] = reason
+    return StartOrder(ranking.best, stopped)
+
+
+@dataclass(frozen=True)
+class _Ranking:
+    """How the hosts' data after an undo compares with that of `best`, which has the most committed entries."""
+
+    readable: Mapping[str, KeptData]
+    best: str
+    empty: frozenset[str]  # no data at all
+    wiped: frozenset[str]  # data without a write
+    behind: frozenset[str]
+
+    @property
+    def is_best_outvoted(self) -> bool:
+        """Whether the hosts that lack committed entries could form a quorum."""
+        voters = self.readable[self.best].voters
+        return bool(voters) and len(self.empty | self.wiped | self.behind) >= quorum(len(voters))
+
+
+def _rank(disks: Mapping[str, KeptData | None]) -> _Ranking | None:
+    """Compare the hosts' data. Return None if no WAL is readable."""
+    readable = {name: disk for name, disk in disks.items() if disk is not None and disk.commit is not None}
+    if not readable:
+        return None
+    best = max(readable, key=lambda name: _progress(readable[name]))
+    wiped = _bootstrapped_empty(readable)
+    behind = set()
+    for name in readable.keys() - wiped:
+        if not compare(Replica.kept(readable[best]), Replica.kept(readable[name]), by=By.COMMIT).contained:
+            behind.add(name)
+    empty = frozenset(name for name, disk in disks.items() if disk is None)
+    return _Ranking(readable, best, empty, wiped, frozenset(behind))
+
+
+def _progress(disk: KeptData) -> tuple[bool, int, int]:
+    """Return the sort key of a disk. Writes come first, because elections alone raise the commit index too."""
+    return Replica.kept(disk).has_revisions, disk.commit or 0, disk.revision or 0
+
+
+def _reason_against_any_start(survey: Survey, run: str, ranking: _Ranking) -> str | None:
+    """Members that keep serving without the best data have a leader, which would overwrite any member that starts."""
+    lacking = []
+    for node in survey.healthy:
+        run_dir = node.keep(run)
+        keeps_serving = run_dir is None or not moves(node, run_dir)
+        if keeps_serving and node.name in ranking.behind | ranking.wiped:
+            lacking.append(node.name)
+    if not lacking:
+        return None
+    return _(
+        "{without} would keep serving without the writes of {best}, and it would follow them. Its restart policy "
+        "is disabled. `fleetrecover diagnose` shows both sides",
+        without=", ".join(lacking),
+        best=ranking.best,
     )
-    held = _never_started(survey, run, todo, disks)
-    if best is None:
-        return StartOrder(None, held)
-    leader, voters = Replica.kept(known[best]), known[best].voters
-    wiped = _begun_anew(known)
-    behind = [
-        name
-        for name, disk in known.items()
-        if name not in wiped and not compare(leader, Replica.kept(disk), by=By.COMMIT).contained
-    ]
-    stay = [n for n in survey.healthy if ((run_dir := n.keep(run)) is None or not moves(n, run_dir))]
-    without = [node.name for node in stay if node.name in (*behind, *wiped)]
-    if without:
-        beside = _(
-            "{without} would keep serving without the writes of {best}, and it would follow them. Its restart policy "
-            "is disabled. `fleetrecover diagnose` shows both sides",
-            without=", ".join(without),
-            best=best,
-        )
-        return StartOrder(None, {**{node.name: beside for node in todo}, **held})
-    bare = _(
-        "it has no writes, unlike {best}, and would vote for any other member. Its restart policy is disabled. ",
-        best=best,
-    )
-    held |= {
-        node.name: _("{bare}`fleetrecover recover` adds it back", bare=bare) for node in todo if node.name in wiped
-    }
-    forked = _(
-        "its data has diverged from that of {best}, which would overwrite it. Its restart policy is disabled. "
-        "`fleetrecover diagnose` shows both sides",
-        best=best,
-    )
-    held |= {node.name: forked for node in todo if _would_be_overwritten(known.get(node.name), known[best])}
-    forgetful = [name for name in disks if disks[name] is None or name in wiped]
-    if voters and len(behind) + len(forgetful) >= quorum(len(voters)):
-        lag = _(
+
+
+def _reason_against_start(host: str, ranking: _Ranking) -> str | None:
+    """Return the first reason why a host with data must stay stopped, or None if it may start."""
+    best = ranking.best
+    # A minority that is behind is normal. If such members could form a quorum, one of them has lost data.
+    if host in ranking.behind and ranking.is_best_outvoted:
+        return _(
             "its WAL ends before the commit index of {best}, and it could form a quorum without those entries. Its "
             "restart policy is disabled. `fleetrecover diagnose` shows both sides",
             best=best,
         )
-        held |= {node.name: lag for node in todo if node.name in behind}
-    return StartOrder(best, held)
+    # It may have the only copy of its side's writes.
+    if _would_be_overwritten(ranking.readable.get(host), ranking.readable[best]):
+        return _(
+            "its data has diverged from that of {best}, which would overwrite it. Its restart policy is disabled. "
+            "`fleetrecover diagnose` shows both sides",
+            best=best,
+        )
+    # It would vote without the entries that it once acknowledged.
+    if host in ranking.wiped:
+        reason = _(
+            "it has no writes, unlike {best}, and would vote for any other member. Its restart policy is disabled. ",
+            best=best,
+        )
+        return _("{bare}`fleetrecover recover` adds it back", bare=reason)
+    return None
 
 
 def _never_started(
@@ -104,7 +145,7 @@ def _never_started(
     return held
 
 
-def _begun_anew(known: Mapping[str, KeptData]) -> frozenset[str]:
+def _bootstrapped_empty(known: Mapping[str, KeptData]) -> frozenset[str]:
     """Return the hosts whose data has no write although another's has. Elections alone may have made their logs as long."""
     written = any(Replica.kept(disk).has_revisions for disk in known.values())
     return frozenset(name for name, disk in known.items() if written and disk.revision == EMPTY_REVISION)
