@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from functools import cache
+from functools import cache, cached_property
 from gettext import GNUTranslations
 from importlib.resources import files
 
 from rich.cells import cell_len
 
-from fleetrecover.language.message import Message, Placeholder, Translated, parse
+from fleetrecover.language.message import Message, Placeholder, Translated, field_names, parse
 
 HAN = re.compile(r"[\u3400-\u9fff]")
 WIDE = re.compile(r"[\u2e80-\u9fff\uff00-\uffef]")
@@ -19,6 +19,7 @@ _TOUCHING = re.compile(r"[\u3400-\u9fff][A-Za-z0-9_`+$/-]|[A-Za-z0-9_`][\u3400-\
 _PUNCTUATION = re.compile(r"[.,:;] |[.,:;]$| ?\(|\) ?")
 _ONLY_PUNCTUATION = re.compile(r"[\s.,:;()→…]+")
 _FULL_WIDTH = dict(zip(".,:;()", "。，：；（）", strict=True))
+_FIELD_NAME = re.compile(r"(?<=\{)[a-z]\w*(?=[!:}])")
 _WIDTH = re.compile(r"([<>]?)(\d{1,3})")
 """A format that pads a text to a number of columns."""
 
@@ -38,10 +39,7 @@ class Translator:
         return self._catalogue.gettext(text)
 
     def _message(self, message: Message) -> str:
-        if message.number is not None:
-            template = self._catalogue.ngettext(message.template, message.plural, message.number)
-        else:
-            template = message.template and self._catalogue.gettext(message.template)  # "" is the catalogue's header
+        template = self._template(message)
         parts = [
             part if isinstance(part, str) else self._field(part, message.fields[part.name]) for part in parse(template)
         ]
@@ -49,6 +47,31 @@ class Translator:
         prefix = message.removed_prefix
         text = text.removeprefix(prefix if text.startswith(prefix) else _full_width(prefix))
         return text.removesuffix(self.told(message.removed_suffix))
+
+    def _template(self, message: Message) -> str:
+        """Return the translated template, or else the English one."""
+        current = self._by_wording.get(_wording(message.template))
+        if current is None or message.template in current:
+            return self._look_up(message.template, message)
+        # A journal of an earlier release may have other names for the same fields.
+        old_names = dict(zip(field_names(current[0]), field_names(message.template), strict=True))
+        translated = self._look_up(current[0], message)
+        renamed = _FIELD_NAME.sub(lambda found: old_names.get(found[0], found[0]), translated)
+        return renamed if message.fields.keys() >= set(field_names(renamed)) else message.template
+
+    def _look_up(self, template: str, message: Message) -> str:
+        if message.number is not None:
+            return self._catalogue.ngettext(template, message.plural, message.number)
+        return template and self._catalogue.gettext(template)  # "" is the catalogue's header
+
+    @cached_property
+    def _by_wording(self) -> dict[str, list[str]]:
+        """The catalogue's templates, by their text without the names of their fields."""
+        templates: dict[str, list[str]] = {}
+        for key in vars(self._catalogue)["_catalog"]:  # gettext has no public way to list its messages
+            template = key[0] if isinstance(key, tuple) else key
+            templates.setdefault(_wording(template), []).append(template)
+        return templates
 
     def _field(self, placeholder: Placeholder, value: object) -> str:
         if isinstance(value, Exception):
@@ -61,6 +84,10 @@ class Translator:
             padding = " " * (int(width[2]) - cell_len(text))
             return padding + text if width[1] == ">" else text + padding
         return text if isinstance(value, Translated) else placeholder.render(text)
+
+
+def _wording(template: str) -> str:
+    return _FIELD_NAME.sub("FIELD", template)
 
 
 def _punctuated(parts: Sequence[str]) -> Sequence[str]:

@@ -10,6 +10,7 @@ from fleetrecover.errors import Unreachable
 from fleetrecover.language import _, formatted, joined, ngettext
 from fleetrecover.language.message import Message, field_values, map_fields
 from fleetrecover.language.stored import templates_of, with_templates
+from fleetrecover.language.translator import chinese
 
 
 def test_braces_in_a_value_are_not_fields():
@@ -65,3 +66,10 @@ def test_a_stored_template_makes_the_text_a_message_again():
     text = formatted("{}: {}", "n1", _("no leader"))
     document = json.loads(json.dumps([text, templates_of(text)]))
     assert with_templates(*document).fields["1"].template == "no leader"
+
+
+def test_a_stored_template_is_translated_after_its_fields_were_renamed():
+    stored = Message("mark the earlier run {old_name} as finished", old_name="r1")
+    current = Message("mark the earlier run {run} as finished", run="r1")
+    document = json.loads(json.dumps([stored, templates_of(stored)]))
+    assert chinese().told(with_templates(*document)) == chinese().told(current) != current
