@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 
 from fleetrecover.cluster.distributions import foreign_bootstrap, server_of
@@ -66,27 +67,14 @@ def repair_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     All removals come before any addition: etcd accepts a new member only while all voters are connected.
     """
     contact = _contact(ctx)
-    seated = {member.host: member for member in ctx.members if member.host}
-    work = _Work([remove_dead(ctx, member, contact) for member in ctx.members if member.among(ctx.options.dead)])
-    superseded = displaced(ctx.survey, ctx.members, ctx.options.dead)
-    work.removing += [_remove(ctx, member, contact, _("another member runs at its peer URL")) for member in superseded]
-    settled: list[tuple[NodeFacts, bool]] = []
-    for node in ctx.survey.nodes:
-        joining = _plan_host(ctx, node, seated.get(node.name), contact, work)
-        if not ctx.is_dead(node) and node.accessible and node.name not in ctx.left_out:
-            settled.append((node, joining))
+    work = _Work(_removals_without_host(ctx, contact))
+    taking_part = _plan_hosts(ctx, contact, work)
     naming = [_restore_name(ctx, node) for node in ctx.survey.nodes]
     _postpone_additions(ctx, work)
     moving = _correct_peer_urls(ctx, contact, work)
     prepare = stage("prepare", _("Prepare {names}", names=", ".join(work.preparing)), list(work.preparing.values()))
-    gone = {step.member_id for step in work.removing}
-    voters = sum(member.id not in gone and _is_healthy(ctx, member) for member in voting(ctx.members))
-    # Learners are promoted before any member is added.
-    voters += sum(isinstance(step, Promote) for part in work.starting if part for step in part.steps)
-    growing = [
-        _rejoin_stage(ctx, node, contact) or join_stage(ctx, node, contact, member, voters=voters + added)
-        for added, (node, member) in enumerate(work.growing)
-    ]
+    additions = _addition_stages(ctx, contact, work)
+    joins = [node.name for node, __ in work.growing]
     planned = [
         # Names come first, because later steps reach each etcd through its instance name.
         stage("names", _("Restore container names"), naming, [contact.name]),
@@ -94,23 +82,69 @@ def repair_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
         _disarm_stage(ctx, contact, work),
         stage("place", _("Update peer URLs"), [moving], [contact.name]),
         *work.starting,
-        *growing,
+        *additions,
+        _hand_over(ctx, contact, taking_part, joins),
     ]
-    touched = {step.node for part in planned if part for step in part.steps}
-    joins = [node.name for node, __ in work.growing]
-    settled = [(n, joining and n.name in joins) for n, joining in settled if n.name not in ctx.left_out]
-    last = hand_over_stage(ctx, settled, contact)
-    touched |= {step.node for step in last.steps} if last else set()
-    touched |= {contact.name} if joins else set()
-    done = [step for part in (*planned, last) if part for step in part.steps]
-    ctx.names_only = bool(done) and all(isinstance(step, GiveNameBack) for step in done)
-    opened = [
-        [*close_stale_runs(ctx, node), *open_run(ctx, node, ctx.survivor)]
-        for node in ctx.reachable
-        if node.name in touched
-    ]
-    begin = stage("open", _("Record run state"), opened, essential=[node.name for node in ctx.reachable])
-    return [begin, *planned, last], joins
+    steps = _steps_of(planned)
+    ctx.names_only = bool(steps) and all(isinstance(step, GiveNameBack) for step in steps)
+    changed = {step.node for step in steps}
+    if joins:
+        changed.add(contact.name)
+    return [_opening_stage(ctx, changed), *planned], joins
+
+
+def _removals_without_host(ctx: PlanContext, contact: NodeFacts) -> list[RemoveMember]:
+    """Remove the members that can never return. Each would count against the quorum, and block every addition."""
+    removals = [remove_dead(ctx, member, contact) for member in ctx.members if member.among(ctx.options.dead)]
+    for member in displaced(ctx.survey, ctx.members, ctx.options.dead):
+        removals.append(_remove(ctx, member, contact, _("another member runs at its peer URL")))
+    return removals
+
+
+def _plan_hosts(ctx: PlanContext, contact: NodeFacts, work: _Work) -> list[tuple[NodeFacts, bool]]:
+    """Add each host's steps to `work`. Return the hosts that take part, and whether each joins as a new member."""
+    members = {member.host: member for member in ctx.members if member.host}
+    taking_part = []
+    for node in ctx.survey.nodes:
+        is_joining = _plan_host(ctx, node, members.get(node.name), contact, work)
+        if node.accessible and not ctx.is_dead(node) and node.name not in ctx.left_out:
+            taking_part.append((node, is_joining))
+    return taking_part
+
+
+def _addition_stages(ctx: PlanContext, contact: NodeFacts, work: _Work) -> list[Stage | None]:
+    """Add one member at a time, so that the quorum never depends on two members that have not started."""
+    removed = {step.member_id for step in work.removing}
+    voters = sum(member.id not in removed and _is_healthy(ctx, member) for member in voting(ctx.members))
+    # Learners are promoted before any member is added.
+    voters += sum(isinstance(step, Promote) for step in _steps_of(work.starting))
+    stages = []
+    for node, member in work.growing:
+        stages.append(_rejoin_stage(ctx, node, contact) or join_stage(ctx, node, contact, member, voters=voters))
+        voters += 1
+    return stages
+
+
+def _hand_over(
+    ctx: PlanContext, contact: NodeFacts, taking_part: Sequence[tuple[NodeFacts, bool]], joins: Sequence[str]
+) -> Stage | None:
+    """Switch to the hosts' own instances. A host whose addition was postponed has no member, and must not start."""
+    hosts = []
+    for node, is_joining in taking_part:
+        if node.name not in ctx.left_out:
+            hosts.append((node, is_joining and node.name in joins))
+    return hand_over_stage(ctx, hosts, contact)
+
+
+def _opening_stage(ctx: PlanContext, changed: Collection[str]) -> Stage | None:
+    """Record the run on every host that it changes, so that it can be resumed from the hosts alone."""
+    nodes = [node for node in ctx.reachable if node.name in changed]
+    lanes = [[*close_stale_runs(ctx, node), *open_run(ctx, node, ctx.survivor)] for node in nodes]
+    return stage("open", _("Record run state"), lanes, essential=[node.name for node in ctx.reachable])
+
+
+def _steps_of(stages: Sequence[Stage | None]) -> list[Step]:
+    return [step for part in stages if part is not None for step in part.steps]
 
 
 def _restore_name(ctx: PlanContext, node: NodeFacts) -> list[Step]:

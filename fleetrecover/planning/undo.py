@@ -214,41 +214,29 @@ def make_undo(survey: Survey, run: str, states: Mapping[str, RestoreState] | Non
     """Return the plan. `states` is what a restore has left on each node. Raises Refused if undoing the run would do harm."""
     kept = {node.name: run_dir for node in survey.nodes if (run_dir := node.keep(run)) is not None}
     kind = kind_of(kept.values())
-    refuse_younger(survey, run)
-    refuse_repair(survey, run, kind)
-    todo = [node for node in survey.nodes if node.name in kept and node.accessible and not kept[node.name].undone]
-    if kind == Remedy.RESET:
-        refuse_beside(survey, run, todo)
-    for node in todo:
-        refuse_fleeting(survey, node, kept[node.name])
-    away = {node.name: why_unreachable(node) for node in survey.nodes if not node.accessible}
-    pinned = [run_dir.pin for run_dir in kept.values() if run_dir.pin]
-    survivor = next((manifest.survivor for manifest in pinned if manifest.kind == kind), "")
-    gone = [
-        formatted("{}: {} {}", node.name, noun_for(survey, node), name)
-        for node in todo
-        for name in _gone(survey, node, kept[node.name])
-    ]
+    todo = _hosts_to_undo(survey, kept)
+    _refuse_harm(survey, run, kind, todo, kept)
+    states = states or {}
     # If the run only renamed instances, etcd keeps running and the start order does not matter.
     names = run_of(survey, run).names_only
     starting = StartOrder() if names else who_starts(survey, run, todo)
     stages = _stages(survey, run, kind, todo, starting)
-    change = restored_change(survey, kept, states or {}) if kind == RESTORE else undo_change(survey, run, kind, todo)
-    installed = [state.note for state in (states or {}).values() if state.adopted and state.note]
+    change = restored_change(survey, kept, states) if kind == RESTORE else undo_change(survey, run, kind, todo)
+    installed = [state.note for state in states.values() if state.adopted and state.note]
     return UndoPlan(
         run=run,
         cluster=survey.fleet.cluster,
-        survivor=survivor,
-        stages=tuple(part for part in stages if part is not None),
+        survivor=_survivor_of(kept, kind),
+        stages=tuple(filter(None, stages)),
         finished=any(run_dir.finished for run_dir in kept.values()),
         written_since=change.revisions,
-        away=away,
-        gone=tuple(gone),
+        away=_inaccessible_hosts(survey),
+        gone=_missing_instances(survey, todo, kept),
         kind=kind,
         entries_since=change.entries,
         gains=change.gains,
-        agreed=any(run_dir.undoing or run_dir.undone for run_dir in kept.values()),
-        held_back={(node.name, name): why for node in todo for name, why in _held_back(node, run, starting).items()},
+        agreed=_has_begun(kept),
+        held_back=_instances_held_back(todo, run, starting),
         serves_on=names,
         lowers_revision=_was_bumped(survey, run) or any(note.get("bump") for note in installed),
         was_available=next((note.get("available") for note in installed), None),
@@ -257,6 +245,58 @@ def make_undo(survey: Survey, run: str, states: Mapping[str, RestoreState] | Non
         lost_objects=None,
         **left_behind(survey, run),
     )
+
+
+def _hosts_to_undo(survey: Survey, run_dirs: Mapping[str, RunDir]) -> list[NodeFacts]:
+    """Return the accessible hosts of the run. One that an earlier undo has finished is not changed again."""
+    recorded = [node for node in survey.nodes if node.name in run_dirs]
+    return [node for node in recorded if node.accessible and not run_dirs[node.name].undone]
+
+
+def _refuse_harm(
+    survey: Survey, run: str, kind: str, todo: Sequence[NodeFacts], run_dirs: Mapping[str, RunDir]
+) -> None:
+    """Raise Refused for the first reason why the run must not be undone."""
+    # The data in place is a later run's, and this run's result is in that run's backups.
+    refuse_younger(survey, run)
+    # etcd has removed a replaced member for good, so its data cannot rejoin.
+    refuse_repair(survey, run, kind)
+    # Beside members of the reset cluster, old data would vote under the same ids with fewer entries.
+    if kind == Remedy.RESET:
+        refuse_beside(survey, run, todo)
+    # A container that is deleted when it stops could not be started again.
+    for node in todo:
+        refuse_fleeting(survey, node, run_dirs[node.name])
+
+
+def _survivor_of(run_dirs: Mapping[str, RunDir], kind: str) -> str:
+    for run_dir in run_dirs.values():
+        if run_dir.pin and run_dir.pin.kind == kind:
+            return run_dir.pin.survivor
+    return ""
+
+
+def _has_begun(run_dirs: Mapping[str, RunDir]) -> bool:
+    """Return whether an undo has begun on any host, so that the operator has accepted its loss already."""
+    return any(run_dir.undoing or run_dir.undone for run_dir in run_dirs.values())
+
+
+def _inaccessible_hosts(survey: Survey) -> dict[str, str]:
+    return {node.name: why_unreachable(node) for node in survey.nodes if not node.accessible}
+
+
+def _missing_instances(survey: Survey, todo: Sequence[NodeFacts], run_dirs: Mapping[str, RunDir]) -> tuple[str, ...]:
+    """Describe the instances that the undo cannot restore, because they were removed since."""
+    missing = []
+    for node in todo:
+        for name in _gone(survey, node, run_dirs[node.name]):
+            missing.append(formatted("{}: {} {}", node.name, noun_for(survey, node), name))
+    return tuple(missing)
+
+
+def _instances_held_back(todo: Sequence[NodeFacts], run: str, starting: StartOrder) -> dict[tuple[str, str], str]:
+    """Return why an instance stays stopped, by its host and name."""
+    return {(node.name, name): why for node in todo for name, why in _held_back(node, run, starting).items()}
 
 
 def where(node: NodeFacts, run: str) -> tuple[RunPaths, str]:

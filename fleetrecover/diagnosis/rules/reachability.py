@@ -46,57 +46,95 @@ def unaccounted_finding(
 
     `so` replaces the first sentence. `command` is the subcommand to repeat with `--dead`, and `dead` are declared already.
     """
-    of: dict[str, ClusterMember | NodeFacts] = {seat.by_id: seat for seat in known}
-    of |= {seat.label: seat for seat in reversed(known)}  # the first of two members with the same name keeps it
-    of |= {node.name: node for node in survey.nodes}
-    hosts = [host for label in labels if (host := _host(survey, label, of.get(label))) is not None]
+    by_label = _by_label(survey, known)
+    hosts, without_host = [], []
+    for label in labels:
+        host = _host(survey, label, by_label.get(label))
+        if host is None:
+            without_host.append(label)
+        else:
+            hosts.append(host)
+    message = so or _why_unaccounted(labels, hosts)
+    if hosts:
+        causes = [formatted("{}: {}", node.name, cause(survey, node)) for node in hosts]
+        message += formatted(" ({})", joined("; ", causes))
+    advice = _advice(survey, labels, hosts, by_label, Again(command, dead))
+    if without_host:
+        # `--dead` gives up a member's writes, so every place where its disk may be is named first.
+        unread = [node for node in survey.nodes if not node.accessible and node.name not in dead and node not in hosts]
+        advice = _after_unread_hosts(survey, unread, without_host, advice)
+        advice = _after_unmatched_hosts(survey, known, without_host, advice)
+        if not unread:
+            advice = _after_dead_hosts(survey, dead, without_host, advice)
+    return UNACCOUNTED.on(labels[0] if len(labels) == 1 else None, problem=message, advice=advice)
+
+
+def _by_label(survey: Survey, members: Sequence[ClusterMember]) -> dict[str, ClusterMember | NodeFacts]:
+    """Return what each label names. A host wins over a member, and the first of two members with one name keeps it."""
+    named: dict[str, ClusterMember | NodeFacts] = {member.by_id: member for member in members}
+    named |= {member.label: member for member in reversed(members)}
+    named |= {node.name: node for node in survey.nodes}
+    return named
+
+
+def _why_unaccounted(labels: Sequence[str], hosts: Sequence[NodeFacts]) -> str:
+    """Say why these voters may still be running. `hosts` are those of them that the inventory has."""
     names = joined(", ", labels)
-    what = ngettext(
-        "{names} is unreachable and not declared dead, and may still be running behind a network partition",
-        "{names} are unreachable and not declared dead, and may still be running behind a network partition",
-        len(labels),
-        names=names,
-    )
     if not hosts:
-        what = ngettext(
+        return ngettext(
             "{names} is on no host of the inventory and not declared dead, and may still be running elsewhere",
             "{names} are on no host of the inventory and not declared dead, and may still be running elsewhere",
             len(labels),
             names=names,
         )
-    elif len(hosts) == len(labels) and all(map(_denies_access, hosts)):
-        what = ngettext(
+    if len(hosts) == len(labels) and all(map(_denies_access, hosts)):
+        return ngettext(
             "{names} responds but could not be checked, and its etcd may still be running",
             "{names} respond but could not be checked, and their etcd may still be running",
             len(labels),
             names=names,
         )
-    causes = [formatted("{}: {}", node.name, cause(survey, node)) for node in hosts]
-    message = (so or what) + (formatted(" ({})", joined("; ", causes)) if causes else "")
-    advice = _advice(survey, labels, hosts, of, Again(command, dead))
-    lost = [label for label in labels if _host(survey, label, of.get(label)) is None]
-    hidden = [node for node in survey.nodes if not node.accessible and node.name not in dead and node not in hosts]
-    if lost and hidden:
-        advice = joined("; ", [*(may_hold_member(survey, node, lost) for node in hidden), advice])
-    seated = {member.host for member in known}
-    bare = [node.name for node in survey.nodes if node.accessible and not node.containers and node.name not in seated]
-    if lost and bare:
-        advice = _(
-            "if {lost} ran on {hosts}, set etcd_address there in the inventory to the address in its peer URL. Otherwise: "
-            "{advice}",
-            lost=joined(_(" or "), lost),
-            hosts=joined(_(" or "), bare),
-            advice=advice,
-        )
+    return ngettext(
+        "{names} is unreachable and not declared dead, and may still be running behind a network partition",
+        "{names} are unreachable and not declared dead, and may still be running behind a network partition",
+        len(labels),
+        names=names,
+    )
+
+
+def _after_unread_hosts(survey: Survey, unread: Sequence[NodeFacts], lost: Sequence[str], advice: str) -> str:
+    """Disks get swapped, so a host that could not be read may have a lost member's data."""
+    if not unread:
+        return advice
+    return joined("; ", [*(may_hold_member(survey, node, lost) for node in unread), advice])
+
+
+def _after_unmatched_hosts(survey: Survey, members: Sequence[ClusterMember], lost: Sequence[str], advice: str) -> str:
+    """A host without an etcd definition is matched by its address alone, which may not be the one that etcd used."""
+    matched = {member.host for member in members}
+    hosts = [node.name for node in survey.nodes if node.accessible and not node.containers and node.name not in matched]
+    if not hosts:
+        return advice
+    return _(
+        "if {lost} ran on {hosts}, set etcd_address there in the inventory to the address in its peer URL. Otherwise: "
+        "{advice}",
+        lost=joined(_(" or "), lost),
+        hosts=joined(_(" or "), hosts),
+        advice=advice,
+    )
+
+
+def _after_dead_hosts(survey: Survey, dead: frozenset[str], lost: Sequence[str], advice: str) -> str:
+    """The operator declared a host dead without knowing that it may have another member's data."""
     gone = [node.name for node in survey.nodes if not node.accessible and node.name in dead]
-    if lost and gone and not hidden:
-        advice = _(
-            "if {gone} still exists, bring it back: it may have the data of {lost}; {advice}",
-            gone=joined(_(" or "), gone),
-            lost=joined(_(" or "), lost),
-            advice=advice,
-        )
-    return UNACCOUNTED.on(labels[0] if len(labels) == 1 else None, problem=message, advice=advice)
+    if not gone:
+        return advice
+    return _(
+        "if {gone} still exists, bring it back: it may have the data of {lost}; {advice}",
+        gone=joined(_(" or "), gone),
+        lost=joined(_(" or "), lost),
+        advice=advice,
+    )
 
 
 def may_hold_member(survey: Survey, node: NodeFacts, lost: Sequence[str]) -> str:
