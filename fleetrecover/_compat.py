@@ -788,13 +788,12 @@ MOVED: dict[str, dict[str, str]] = {
         "commands.paths": "DEFAULT_DATA",
         "limits": "ELECTION_TIMEOUTS=ELECTIONS LONGEST_WAIT=LONGEST_ELECTIONS",
         "runtime.container_facts": "HELPER_NAMES container_facts tls_files",
-        "survey.collect": (
-            "REREADS begin_survey certificate_files just_started live_members read_again read_early "
-            "running_container take_survey when_it_serves"
-        ),
+        "survey.collect": "REREADS begin_survey certificate_files just_started read_again read_early take_survey",
+        "survey.status": "live_members running_container when_it_serves",
         "survey.reader": "Memory=ReadCache Reader=NodeReader T read_remote_db",
         "survey.wal": "check_log_size first_files read_remote_log received",
     },
+    "survey.collect": {"survey.prerequisites": "certificate_files", "survey.status": "live_members"},
     "trial": {"flows.trial": "Trial candidates try_all"},
     "undo": {"_legacy.appliers": "Undoer", "flows.undo": "Means=UndoEnvironment SLACK Undone=UndoReport clean undo"},
     "verify": {

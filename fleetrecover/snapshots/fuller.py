@@ -16,8 +16,8 @@ from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.catalogue import SnapshotRow
 from fleetrecover.snapshots.store import ContentCache, HostStore, is_snapshot_name, obtain
 from fleetrecover.snapshots.transfer import silent
-from fleetrecover.survey.collect import running_container
 from fleetrecover.survey.reader import NodeReader, ReadCache
+from fleetrecover.survey.status import running_container
 from fleetrecover.util.signals import scratch
 
 _YOUNG = 10_000

@@ -47,8 +47,9 @@ from fleetrecover.snapshots.transfer import (
     sha256_of,
     silent,
 )
-from fleetrecover.survey.collect import running_container, take_survey
+from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import NodeReader
+from fleetrecover.survey.status import running_container
 from fleetrecover.util.signals import scratch
 
 

@@ -19,8 +19,8 @@ from fleetrecover.language import _
 from fleetrecover.model import Host, ReportingTransport, Transport
 from fleetrecover.remote import look_at
 from fleetrecover.runtime import runtime_of
-from fleetrecover.survey.collect import running_container
 from fleetrecover.survey.reader import NodeReader
+from fleetrecover.survey.status import running_container
 
 
 def query_control_plane(survey: Survey, transport: Transport) -> ControlPlane:

@@ -21,8 +21,8 @@ from fleetrecover.language import _
 from fleetrecover.model import Transport
 from fleetrecover.remote import READ_POLICY
 from fleetrecover.runtime import runtime_of
-from fleetrecover.survey.collect import running_container
 from fleetrecover.survey.reader import NodeReader
+from fleetrecover.survey.status import running_container
 
 _SMALLEST_PAGE = 3
 """So many values of etcd's default maximum, 1.5 MiB, fit in one answer."""

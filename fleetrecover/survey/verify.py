@@ -28,10 +28,11 @@ from fleetrecover.planning.plan import Plan
 from fleetrecover.remote import look_at
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import AddMember, RemoveMember, SeedData, UpdateMember
-from fleetrecover.survey.collect import running_container, take_survey, when_it_serves
+from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.contents import compare_keys
 from fleetrecover.survey.live import RunningMember
 from fleetrecover.survey.reader import NodeReader, ReadCache
+from fleetrecover.survey.status import running_container, when_it_serves
 
 FUTURE = "future revision"
 """Part of etcd's error for a revision that it does not have yet (mvcc.ErrFutureRev)."""

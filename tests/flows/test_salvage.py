@@ -41,7 +41,7 @@ from fleetrecover.planning.methods.reseed_preflight import ReseedSpec
 from fleetrecover.records.redact import Redactor, redacted, texts
 from fleetrecover.report.losses import prompt_rows
 from fleetrecover.steps import AssemblePair
-from fleetrecover.survey.collect import _read_evidence
+from fleetrecover.survey.data_files import _read_evidence
 from fleetrecover.survey.reader import NodeReader, ReadCache
 from fleetrecover.survivor.choice import Choice, ProofKind
 from tests.etcd import binaries, damage

@@ -1,0 +1,124 @@
+"""Query the etcd that runs on a node: its status, health, members and alarms."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+from typing import Any
+
+from fleetrecover.cluster.instances import own_of
+from fleetrecover.commands.base import Probe
+from fleetrecover.commands.etcdctl import NOT_ACCEPTING, Etcdctl
+from fleetrecover.etcd.etcdctl import EndpointStatus, tells_alarms
+from fleetrecover.etcd.membership import Member
+from fleetrecover.facts import (
+    AWAITS_QUORUM,
+    Container,
+    EtcdStatus,
+    LiveMember,
+    NodeFacts,
+    Problem,
+    Survey,
+)
+from fleetrecover.language import _
+from fleetrecover.model import Fleet, Result
+from fleetrecover.runtime import runtime_of
+from fleetrecover.survey.reader import (
+    NodeReader,
+)
+
+
+def running_container(fleet: Fleet, node: NodeFacts) -> Container | None:
+    """Return the node's running etcd container, preferring its own. Isolated containers do not count."""
+    named = own_of(fleet, node)
+    others = [c for c in node.containers if not c.isolated]
+    return next((c for c in [*([named] if named else []), *others] if c.state == "running"), None)
+
+
+def status_probe(fleet: Fleet, node: NodeFacts) -> Probe[EndpointStatus] | None:
+    """Return the probe for the status of the node's etcd; None if none is running."""
+    container = running_container(fleet, node)
+    return runtime_of(fleet, node.host).ctl(container).status() if container is not None else None
+
+
+def probes_with_leader(fleet: Fleet, node: NodeFacts) -> tuple[Probe[Any], ...]:
+    """Return the probes for a member that has a leader: a linearizable read and, if that succeeds, the member list.
+
+    Without a leader the read cannot succeed, and etcdctl takes 8 s to fail. The probes therefore follow the status
+    probe, and run only if that names a leader.
+    """
+    container = running_container(fleet, node)
+    return _with_a_leader(runtime_of(fleet, node.host).ctl(container)) if container is not None else ()
+
+
+def _with_a_leader(ctl: Etcdctl) -> tuple[Probe[Any], ...]:
+    return ctl.health().after_good(), ctl.members().after_good()
+
+
+def probes_after_status(fleet: Fleet, reader: NodeReader, node: NodeFacts, status: Result) -> tuple[Probe[Any], ...]:
+    """Return the follow-up probes for a member with this status; empty if it has no leader."""
+    asked = status_probe(fleet, node)
+    said = reader.attempt(asked, status)[0] if asked is not None else None
+    container = running_container(fleet, node)
+    if said is None or not said.leader or container is None:
+        return ()
+    ctl = runtime_of(fleet, node.host).ctl(container)
+    return *_with_a_leader(ctl), *(() if said.calm else (ctl.alarms().after_good(),))
+
+
+def when_it_serves(survey: Survey, name: str, version: str) -> tuple[Probe[Any], ...]:
+    """Return the probes for a node once its own etcd runs again, with the hash last; empty if it has no known etcd."""
+    node = survey.node(name)
+    own = own_of(survey.fleet, node)
+    if own is None:
+        return ()
+    rt = runtime_of(survey.fleet, node.host)
+    ctl = rt.ctl(own)
+    alarms = () if tells_alarms(version) else (ctl.alarms().after_good(),)
+    return rt.version(), ctl.status(), *_with_a_leader(ctl), *alarms, ctl.hashkv(0).after_good()
+
+
+def with_status(
+    fleet: Fleet, reader: NodeReader, node: NodeFacts, asked: Probe[EndpointStatus], result: Result
+) -> NodeFacts:
+    """Add the member's status to the facts, and the results of the `probes_after_status` probes if it has a leader."""
+    said, problem = reader.attempt(asked, result)
+    container = running_container(fleet, node)
+    if result.exit_code == NOT_ACCEPTING:
+        problem = Problem(AWAITS_QUORUM, _("etcd accepts no client until it has joined a quorum"))
+    if said is None or container is None:
+        return replace(node, status_problem=problem)
+    ctl = runtime_of(fleet, node.host).ctl(container)
+    healthy, why = False, _("it has no leader")
+    if said.leader:
+        reader.foresee(probes_after_status(fleet, reader, node, result))
+        [answer] = reader.batch([ctl.health()])
+        healthy = bool(reader.attempt(ctl.health(), answer)[0])
+        # etcdctl logs each retry as JSON before it states the error.
+        errors = [line for line in answer.error_text.splitlines() if not line.startswith('{"level"')]
+        why = ("\n".join(errors) or answer.error_text)[-200:]
+    status = EtcdStatus(
+        version=said.version,
+        member_id=said.header.member_id,
+        cluster_id=said.header.cluster_id,
+        leader_id=said.leader,
+        raft_term=said.raft_term,
+        commit=said.raft_index,
+        revision=said.header.revision,
+        db_size=said.db_size,
+        is_learner=said.is_learner,
+        healthy=healthy,
+        problem=None if healthy else why or None,
+    )
+    node = replace(node, status=status)
+    if not healthy:
+        return node
+    listed, *alarms = reader.batch([ctl.members(), *([] if said.calm else [ctl.alarms()])])
+    members, __ = reader.attempt(ctl.members(), listed)
+    raised = reader.attempt(ctl.alarms(), alarms[0])[0] if alarms else ()
+    return replace(node, members=live_members(members) if members is not None else None, alarms=raised)
+
+
+def live_members(found: Iterable[Member]) -> tuple[LiveMember, ...]:
+    """Convert a member list to LiveMember rows."""
+    return tuple(LiveMember(m.id, m.name, m.peer_urls, m.client_urls, m.learner) for m in found)
