@@ -220,7 +220,7 @@ def settle(containers: Iterable[Container], keeps: Iterable[RunDir]) -> tuple[Co
     A joiner is temporary. It counts as the node's own only if the node has no other container that could be started.
     """
     there = tuple(containers)
-    open_runs = {keep.run for keep in keeps if not keep.closed}
+    open_runs = {run_dir.run for run_dir in keeps if not run_dir.closed}
 
     def stays(container: Container, role: Role) -> bool:
         return container.made_for is role and container.made_by not in open_runs
@@ -770,11 +770,11 @@ class NodeFacts:
 
     def keep(self, run: str) -> RunDir | None:
         """Return the directory of that run, if the node has one."""
-        return next((keep for keep in self.keeps if keep.run == run), None)
+        return next((run_dir for run_dir in self.keeps if run_dir.run == run), None)
 
     def open_keeps(self) -> Iterator[RunDir]:
         """Return the runs that began on this node and are neither finished nor undone."""
-        return (keep for keep in self.keeps if keep.pin and not keep.closed)
+        return (run_dir for run_dir in self.keeps if run_dir.pin and not run_dir.closed)
 
     @cached_property
     def _originals(self) -> dict[str, Container | None]:
@@ -794,8 +794,10 @@ class NodeFacts:
         return self._originals[name]
 
     def _original(self, name: str) -> Container | None:
-        found = {identifier for keep in self.open_keeps() for identifier in keep.names}
-        stood = {cid for keep in self.open_keeps() for cid, was in keep.names.items() if set_aside_by(was) is None}
+        found = {identifier for run_dir in self.open_keeps() for identifier in run_dir.names}
+        stood = {
+            cid for run_dir in self.open_keeps() for cid, was in run_dir.names.items() if set_aside_by(was) is None
+        }
         theirs = self.theirs
         named = [c for c in theirs if c.name == name]
         aside = [c for c in theirs if c.kept_name == name]
@@ -808,8 +810,11 @@ class NodeFacts:
 
     def _lived(self, container: Container) -> bool:
         """Return whether a container runs or has a restart policy, now or when an open run began."""
-        policies = [container.restart_policy, *(keep.policies.get(container.id, "") for keep in self.open_keeps())]
-        ran = any(container.id in keep.ran for keep in self.open_keeps())
+        policies = [
+            container.restart_policy,
+            *(run_dir.policies.get(container.id, "") for run_dir in self.open_keeps()),
+        ]
+        ran = any(container.id in run_dir.ran for run_dir in self.open_keeps())
         return container.running or ran or any(policy not in ("no", "") for policy in policies)
 
     def named(self, name: str) -> Container | None:
@@ -893,7 +898,7 @@ class Survey:
     @cached_property
     def serving(self) -> tuple[EtcdStatus, ...]:
         """The status of each member that has quorum."""
-        return tuple(said for node in self.nodes if (said := node.serves) is not None)
+        return tuple(status for node in self.nodes if (status := node.serves) is not None)
 
     def node(self, name: str) -> NodeFacts:
         """Return the facts of the host called `name`; KeyError if there is none."""

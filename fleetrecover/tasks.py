@@ -39,8 +39,8 @@ def program(inventory: Text, *words: str, then: str = "") -> None:
 
 def again(dead: Text, survivor: Text) -> str:
     """Return the `--dead` and `--survivor` options to repeat in the next task."""
-    told = {"dead": dead, "survivor": survivor}
-    return "".join(f" --{name} {shlex.quote(value)}" for name, value in told.items() if value)
+    given = {"dead": dead, "survivor": survivor}
+    return "".join(f" --{name} {shlex.quote(value)}" for name, value in given.items() if value)
 
 
 def named(dead: Text, survivor: Text) -> list[str]:
@@ -100,7 +100,7 @@ def runbook_task(body: Callable[..., None]) -> Any:
     """Make a Fabric task that checks Fabric's options first, and whose help is in the current language."""
     body.__doc__ = told(body.__doc__ or "")
     taken = inspect.signature(body).parameters
-    helped = {name: told(means) for name, means in HELP.items() if name in taken}
+    helped = {name: told(help_text) for name, help_text in HELP.items() if name in taken}
 
     @functools.wraps(body)
     def checked(context: Any, *arguments: Any, **options: Any) -> None:

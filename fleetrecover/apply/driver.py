@@ -156,8 +156,12 @@ class Driver:
 
     def ends(self, step: s.Step, outcome: StepResult) -> None:
         """Write a step's result to the journal, and report it."""
-        told = {"seconds": outcome.seconds, "detail": outcome.detail, "error": outcome.error and outcome.error.message}
-        self.journal.write("result", step=outcome.step, node=outcome.node, **told)
+        fields = {
+            "seconds": outcome.seconds,
+            "detail": outcome.detail,
+            "error": outcome.error and outcome.error.message,
+        }
+        self.journal.write("result", step=outcome.step, node=outcome.node, **fields)
         self.events.step_ends(step, outcome)
 
     def taken_over(self, step: s.Step) -> Held | None:
@@ -369,7 +373,7 @@ class Driver:
         A connection lost during a long copy therefore does not end the run: once the node is back, the copy is awaited
         and checked. Raises OutcomeUnknown if the script outlasts its timeout.
         """
-        begun, told, busy = self.clock(), 0.0, busy_with(result)
+        begun, reported_at, busy = self.clock(), 0.0, busy_with(result)
         deadline = begun + busy.seconds * self.survey.fleet.ssh.stretch if busy is not None else begun
         while busy is not None:
             now = self.clock()
@@ -383,8 +387,8 @@ class Driver:
                     ),
                     hint=_("wait until it exits on the node, then run the same command again"),
                 )
-            if not told or now - told >= limits.TELL_AGAIN:
-                told = now
+            if not reported_at or now - reported_at >= limits.TELL_AGAIN:
+                reported_at = now
                 self.events.note(
                     _(
                         "{node}: waiting for an earlier fleetrecover command ({busy}) to exit ({now:.0f} s elapsed, "
@@ -460,20 +464,20 @@ class Driver:
                 _("{node}: this run lost its lock on the node to another run", node=step.node),
                 hint=_("this run has stopped; see `fleetrecover survey`"),
             )
-        said = scrubbed(self.survey, result.error_text or result.text.strip())
-        full = "No space left on device" in said
+        output = scrubbed(self.survey, result.error_text or result.text.strip())
+        full = "No space left on device" in output
         why = _("no space is left on the disk") if full else self.refusals.get(result.exit_code, "")
-        message = f"{command.name}: " + joined("; ", (part for part in (why, said[-400:]) if part))
+        message = f"{command.name}: " + joined("; ", (part for part in (why, output[-400:]) if part))
         raise CommandFailed(
-            step.node, message, exit_code=result.exit_code, stderr=said, hint=_cure(step, result.exit_code, said)
+            step.node, message, exit_code=result.exit_code, stderr=output, hint=_cure(step, result.exit_code, output)
         )
 
 
-def _cure(step: s.Step, exit_code: int, said: str) -> str | None:
+def _cure(step: s.Step, exit_code: int, output: str) -> str | None:
     """Return the advice for a script that has failed, if its exit code or its output shows the cause."""
-    if "No space left on device" in said or exit_code in (codes.NO_SPACE, codes.NO_REFLINK):
+    if "No space left on device" in output or exit_code in (codes.NO_SPACE, codes.NO_REFLINK):
         first = _("free space on that filesystem of {node}", node=step.node)
-    elif "Read-only file system" in said:
+    elif "Read-only file system" in output:
         first = _("find out why that filesystem of {node} is read-only, and remount it", node=step.node)
     elif exit_code in (codes.STILL_RUNNING, codes.OCCUPIED, codes.NAME_TAKEN):
         first = _("stop whatever starts etcd on {node} (Rancher, RKE, a kubelet, cron)", node=step.node)

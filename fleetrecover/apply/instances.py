@@ -46,14 +46,14 @@ def describe_instance(driver: Driver, node: str, container: str) -> str:
     """Describe a container for an error message: its state, and its fatal log line or else its last five lines."""
     state, lines = instance_state(driver, node, container), last_lines(driver, node, container)
     fatal = [line for line in lines if FATAL.search(line)]
-    said = plain_line(fatal[-1]) if fatal else "\n".join(lines[-5:]).strip()[-600:]
+    log_excerpt = plain_line(fatal[-1]) if fatal else "\n".join(lines[-5:]).strip()[-600:]
     status = state.status if state else "gone"
     return _(
         "{noun} {container} is {status}; last log output: {details}",
         noun=driver.rt(node).hand.noun,
         container=container,
         status=status,
-        details=said,
+        details=log_excerpt,
     )
 
 
@@ -63,12 +63,12 @@ def describe_member(driver: Driver, node: str) -> str:
     state, lines = instance_state(driver, node, container), last_lines(driver, node, container)
     status = state.status if state else "gone"
     reason, rest = reason_of(lines)
-    told = [
+    parts = [
         _("{noun} {container} is {status}", noun=driver.rt(node).hand.noun, container=container, status=status)
         + (formatted(": {}", plain_line(reason)) if reason else ""),
         *rest[-2:],
     ]
-    return joined("\n", (formatted("  {}: {}", node, line.strip()[:300]) for line in told))
+    return joined("\n", (formatted("  {}: {}", node, line.strip()[:300]) for line in parts))
 
 
 def launch(driver: Driver, step: s.Step, name: str, definition: Definition, before: Sequence[Action] = ()) -> None:

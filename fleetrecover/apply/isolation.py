@@ -94,12 +94,12 @@ def await_survivor(
     status, members = reader.read(ctl.status()), reader.read(ctl.members())
     # The copy must boot as the survivor alone. Any other membership means that it is not the planned data.
     if [member.id for member in members] != [step.member_id] or status.header.member_id != step.member_id:
-        told = ", ".join(f"{member.id:x}" for member in members)
+        member_ids = ", ".join(f"{member.id:x}" for member in members)
         raise CommandFailed(
             step.node,
             _(
                 "after the reset the members are {details}; expected only {member_id:x}",
-                details=told,
+                details=member_ids,
                 member_id=step.member_id,
             ),
             exit_code=0,

@@ -88,8 +88,8 @@ def surely_dead(hold: HoldFacts) -> bool:
 
 def not_taken(node: NodeFacts, keep_root: str, result: Result) -> FleetRecoverError:
     """Return the error for a lock that could not be taken. Nothing has changed, and locks already taken are released."""
-    said, where = result.error_text[-200:], posixpath.dirname(keep_root)
-    full = "No space left on device" in said or "Disk quota exceeded" in said
+    stderr, where = result.error_text[-200:], posixpath.dirname(keep_root)
+    full = "No space left on device" in stderr or "Disk quota exceeded" in stderr
     if full or (node.data is not None and node.data.free < 1 << 20):
         return Refused(
             _(
@@ -123,7 +123,7 @@ def not_taken(node: NodeFacts, keep_root: str, result: Result) -> FleetRecoverEr
         _(
             "{node}: cannot lock the node: {details}; nothing else was changed",
             node=node.name,
-            details=said or _("exit code {exit_code}", exit_code=result.exit_code),
+            details=stderr or _("exit code {exit_code}", exit_code=result.exit_code),
         ),
         hint=_(
             "check that {keep_root} is writable on {node}, then run the same command again",
@@ -238,10 +238,10 @@ class NodeLease:
         still = replace(actions.still_held().guarded(self.paths[node.name].hold, self.token), after_good=True)
         for __ in range(3):
             wanted, begun = self._ahead(node.name) if ahead else (), time.time()
-            result, quiet, *told = self._run(node.host, action.command, still, *wanted)
+            result, quiet, *prefetched = self._run(node.host, action.command, still, *wanted)
             if result.exit_code == 0:
                 if self._memory is not None and busy_with(quiet) is None:
-                    self._memory.give(node.name, run(wanted, told), begun)
+                    self._memory.give(node.name, run(wanted, prefetched), begun)
                 self._taken.append(node.host)
                 self._still[node.name] = quiet
                 return
@@ -268,7 +268,7 @@ class NodeLease:
         lock was taken. Raises Held if the script does not end.
         """
         command = actions.still_held().guarded(self.paths[node.name].hold, self.token)
-        waited, told = 0.0, -limits.TELL_HOLD
+        waited, reported_at = 0.0, -limits.TELL_HOLD
         limit: float | None = None
         while (busy := busy_with(still)) is not None:
             self.at_once = False
@@ -284,8 +284,8 @@ class NodeLease:
                     ),
                     hint=_("wait until it exits on the node, then run the same command again"),
                 )
-            if waited - told >= limits.TELL_HOLD:
-                told = waited
+            if waited - reported_at >= limits.TELL_HOLD:
+                reported_at = waited
                 self._note(
                     _(
                         "{node}: waiting for a command of an earlier run ({busy}) to exit ({waited:.0f} s elapsed, "

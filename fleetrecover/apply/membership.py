@@ -51,13 +51,13 @@ def change_membership(
     "unhealthy cluster" is only the view of the member that gets the request. It can consider a peer inactive long after
     one failed request, while another voter accepts the same change.
     """
-    voter, since, said = step.leader, driver.clock(), ""
+    voter, since, output = step.leader, driver.clock(), ""
 
     def attempt() -> None:
-        nonlocal voter, since, said
+        nonlocal voter, since, output
         asked = replace(step, node=voter, paths=driver.paths_on(step, voter))
         try:
-            said = driver.act(asked, action(driver.ctl(voter)), look=done).text
+            output = driver.act(asked, action(driver.ctl(voter)), look=done).text
         except CommandFailed as error:
             if UNHEALTHY in f"{error.stderr} {error}" and driver.clock() - since >= limits.NEXT_VOTER:
                 voter, since = next_voter(driver, step, voter), driver.clock()
@@ -72,7 +72,7 @@ def change_membership(
             timeout=limits.HEALTHY,
             host=step.leader,
         )
-    return said
+    return output
 
 
 def next_voter(driver: Driver, step: s.AddMember | s.RemoveMember, current: str) -> str:
@@ -109,18 +109,18 @@ def update_member(driver: Driver, step: s.UpdateMember) -> str:
         listed = driver.try_read(step.leader, driver.ctl(step.leader).members()) or ()
         return any(m.id == step.member_id and set(m.peer_urls) == set(step.peer_urls) for m in listed)
 
-    said = _(
+    detail = _(
         "{member_name} ({member_id:x}) at {peer_urls}",
         member_name=step.member_name,
         member_id=step.member_id,
         peer_urls=", ".join(step.peer_urls),
     )
     if so():
-        return _("{details} already", details=said)
+        return _("{details} already", details=detail)
     asked = replace(step, node=step.leader, paths=driver.paths_on(step, step.leader))
     update = driver.ctl(step.leader).update(step.member_id, step.peer_urls)
     retry_change(driver, MEMBER_ADD_POLICY, lambda: driver.act(asked, update, look=so), so)
-    return said
+    return detail
 
 
 def disarm_alarm(driver: Driver, step: s.DisarmAlarm) -> str:
@@ -206,7 +206,7 @@ def add_member(driver: Driver, step: s.AddMember) -> str:
         return driver.member_at(step.leader, step.peer_urls) is not None
 
     try:
-        said = change_membership(
+        output = change_membership(
             driver, step, lambda ctl: ctl.add(step.member_name, step.peer_urls, learner=step.learner), there_now
         )
     except CommandFailed as error:
@@ -214,7 +214,7 @@ def add_member(driver: Driver, step: s.AddMember) -> str:
             error.hint = disconnected_voter_advice(driver.survey, driver.known_members(step.leader)) or error.hint
         raise
     try:
-        added: Member | None = parse_member_add(said).member
+        added: Member | None = parse_member_add(output).member
     except FormatError:  # the connection was lost before its answer came
         added = driver.member_at(step.leader, step.peer_urls)
     return (
@@ -405,7 +405,7 @@ def retry_change(driver: Driver, policy: Policy, work: Callable[[], Any], done: 
     """
 
     policy = policy.stretched(driver.survey.fleet.ssh.stretch)
-    begun, told, refused = driver.clock(), driver.clock(), True
+    begun, reported_at, refused = driver.clock(), driver.clock(), True
 
     def attempt() -> None:
         nonlocal refused
@@ -418,13 +418,13 @@ def retry_change(driver: Driver, policy: Policy, work: Callable[[], Any], done: 
                 raise
 
     def tell(error: BaseException, _wait: float) -> None:
-        nonlocal told
-        if driver.clock() - told >= limits.TELL_AGAIN:
-            told = driver.clock()
+        nonlocal reported_at
+        if driver.clock() - reported_at >= limits.TELL_AGAIN:
+            reported_at = driver.clock()
             driver.events.note(
                 _(
                     "retrying ({details:.0f} s elapsed, timeout {total:.0f} s): {error}",
-                    details=told - begun,
+                    details=reported_at - begun,
                     total=policy.tries.total,
                     error=error,
                 )

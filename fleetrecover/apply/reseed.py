@@ -49,14 +49,14 @@ def make(applier: Driver, step: s.SeedData) -> str:
             exit_code=0,
             hint=_("run the same command again"),
         )
-    said, pieces = (
+    detail, pieces = (
         _("member {node_id:x}, {size:,.1f} MB", node_id=step.seed.node_id, size=legacy.size / 1e6),
         legacy.pieces(step.seed),
     )
-    keep = applier.survey.node(step.node).keep(step.paths.run)
-    ready = keep is not None and keep.work and not keep.booted
+    run_dir = applier.survey.node(step.node).keep(step.paths.run)
+    ready = run_dir is not None and run_dir.work and not run_dir.booted
     if ready and not _flaw(applier.reader(step.node), step, legacy, pieces, "work"):
-        return _("{details}, already staged", details=said)
+        return _("{details}, already staged", details=detail)
     acts = [
         *([actions.ensure_data_dir(step.data, step.owner, step.mode, step.label, step.paths)] if step.mode else []),
         *_cleared(applier, step),
@@ -78,27 +78,27 @@ def make(applier: Driver, step: s.SeedData) -> str:
         raise CommandFailed(step.node, _("the staged data failed verification: {flaw}", flaw=flaw), exit_code=0)
     applier.act(step, actions.rename_part(step.paths, "partial", "work"))
     applier.heritage.whole[step.node] = step.seed
-    return said
+    return detail
 
 
-def _cleared(applier: Driver, step: s.SeedData | s.BootSeed | s.AdoptSeed) -> tuple[Action, ...]:
-    return tuple(s.quarantine_removed(step, applier.rt(step.node), step.quarantine))
+def _cleared(driver: Driver, step: s.SeedData | s.BootSeed | s.AdoptSeed) -> tuple[Action, ...]:
+    return tuple(s.quarantine_removed(step, driver.rt(step.node), step.quarantine))
 
 
-def _bring(applier: Driver, step: s.SeedData, legacy: SeedPayload, pieces: Sequence[Piece]) -> None:
+def _bring(driver: Driver, step: s.SeedData, legacy: SeedPayload, pieces: Sequence[Piece]) -> None:
     """Transfer the content that all hosts share from the survivor's host to this one."""
     ranges = commands.common(legacy.sent, pieces)
     size = sum(most for *__, most in ranges)
     if legacy.content:
-        applier.push(step, commands.receive(step.paths, "partial", size), lambda: BytesIO(legacy.content))
+        driver.push(step, commands.receive(step.paths, "partial", size), lambda: BytesIO(legacy.content))
         return
-    if step.route is not None and copy_directly(applier, step, legacy.place, ranges):
+    if step.route is not None and copy_directly(driver, step, legacy.place, ranges):
         return
-    packed = size >= WORTH_TRYING and applier.heritage.packs(applier, step.source, legacy.place, ranges)
-    packed = packed and applier.read(step.node, commands.has_gzip())
+    packed = size >= WORTH_TRYING and driver.heritage.packs(driver, step.source, legacy.place, ranges)
+    packed = packed and driver.read(step.node, commands.has_gzip())
     action = commands.receive(step.paths, "partial", size, packed=packed)
     read = commands.send(legacy.place, ranges, packed=packed)
-    applier.relay(
+    driver.relay(
         step,
         step.source,
         read,
@@ -214,8 +214,8 @@ def prove(applier: Driver, step: s.ProveSeed) -> str:
     )
 
 
-def _bumped_proof(applier: Driver, step: s.ProveSeed) -> Proof:
-    bumped = applier.heritage.bumped
+def _bumped_proof(driver: Driver, step: s.ProveSeed) -> Proof:
+    bumped = driver.heritage.bumped
     assert bumped is not None, "a plan that proves a bump also makes it"
     if bumped.revision < step.min_revision:
         reason = _(
@@ -224,9 +224,9 @@ def _bumped_proof(applier: Driver, step: s.ProveSeed) -> Proof:
             min_revision=step.min_revision,
         )
         raise CommandFailed(step.node, reason, exit_code=0)
-    proof = await_proof(applier, replace(step, min_revision=bumped.served), applier.heritage.booted)
+    proof = await_proof(driver, replace(step, min_revision=bumped.served), driver.heritage.booted)
     if not step.itself:  # BumpBooted has compared these already
-        check_content(applier, step, step.container, bumped)
+        check_content(driver, step, step.container, bumped)
     return bumped_proof(step, proof, bumped)
 
 
@@ -250,14 +250,14 @@ def adopt(applier: Driver, step: s.AdoptSeed) -> str:
     return step.data
 
 
-def _look_at_ready(applier: Driver, step: s.AdoptSeed) -> None:
+def _look_at_ready(driver: Driver, step: s.AdoptSeed) -> None:
     """Raise CommandFailed if the staged WAL has the wrong member id, cluster id, term or commit index."""
     member = posixpath.join(step.paths.at("work"), "member")
-    reader = applier.reader(step.node)
+    reader = driver.reader(step.node)
     try:
         files = reader.read(probes.member_files(member))
     except FormatError:  # nothing is staged, so it must already be installed
-        applier.read(step.node, probes.member_files(posixpath.join(step.data, "member")))
+        driver.read(step.node, probes.member_files(posixpath.join(step.data, "member")))
         return
     log = read_remote_log(reader, files)
     found = (log.node_id, log.cluster_id, log.hard_state)

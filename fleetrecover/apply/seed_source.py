@@ -183,9 +183,9 @@ def local_copy(
     )
 
 
-def _read_layout(applier: NodeAccess, step: SourceStep, source: str) -> SeedPayload:
+def _read_layout(driver: NodeAccess, step: SourceStep, source: str) -> SeedPayload:
     place = step.kept.at(step.part)
-    member, reader, log = posixpath.join(place, "member"), applier.reader(source), applier.survey.node(source).log
+    member, reader, log = posixpath.join(place, "member"), driver.reader(source), driver.survey.node(source).log
     # The survey's log may be that of the data in place, and is never that of a staged copy.
     if step.part != "original" or log is None or log.last != step.end or log.hard_state.term >= step.seed.term:
         log = read_remote_log(reader, reader.read(probes.member_files(member)))
@@ -200,8 +200,8 @@ def _read_layout(applier: NodeAccess, step: SourceStep, source: str) -> SeedPayl
     return SeedPayload(place, log, sizes, dict(zip(log.segments, reader.read(_begins(place, log)), strict=True)), {})
 
 
-def _with_hashes(applier: NodeAccess, found: SeedPayload, seed: Seed, source: str) -> SeedPayload:
-    reader, pieces, db = applier.reader(source), found.pieces(seed), applier.survey.node(source).db
+def _with_hashes(driver: NodeAccess, found: SeedPayload, seed: Seed, source: str) -> SeedPayload:
+    reader, pieces, db = driver.reader(source), found.pieces(seed), driver.survey.node(source).db
     same = commands.common(found.size, pieces)
     spare = min(AHEAD, max(0, found.size - db.size - TORN)) if db is not None else 0
     hashed = commands.contents(found.place, (), [*same, (commands.DATABASE, found.size - spare, spare)])

@@ -165,10 +165,10 @@ def start_dependents(driver: Driver, step: s.StartNeighbours) -> str:
     after = {each.name: each for each in driver.read(step.node, probe)}
     unhealthy = [n for n in names if n not in after or not after[n].stayed_since(before.get(n))]
     if unhealthy:
-        told = describe_instance(driver, step.node, unhealthy[0])
+        description = describe_instance(driver, step.node, unhealthy[0])
         raise CommandFailed(
             step.node,
-            _("{unhealthy} did not stay up: {details}", unhealthy=", ".join(unhealthy), details=told),
+            _("{unhealthy} did not stay up: {details}", unhealthy=", ".join(unhealthy), details=description),
             exit_code=1,
         )
     return _("{names} running", names=", ".join(names))

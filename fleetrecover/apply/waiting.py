@@ -37,7 +37,7 @@ def wait(driver: Driver, probe: Callable[[], T | None], *, what: str, timeout: f
     is busy turning clients away is working too, so the size of the database still limits the wait. It also outlasts a reboot
     of `host`.
     """
-    begun, told = driver.clock(), driver.clock()
+    begun, reported_at = driver.clock(), driver.clock()
     timeout *= driver.survey.fleet.ssh.stretch
     size = max((node.db.size for node in driver.survey.nodes if node.db is not None), default=0)
 
@@ -50,15 +50,15 @@ def wait(driver: Driver, probe: Callable[[], T | None], *, what: str, timeout: f
         return is_working and elapsed < limits.for_bytes(size, 0)
 
     def tell(seen: str) -> None:
-        nonlocal told
-        if seen and driver.clock() - told >= limits.TELL_AGAIN:  # the wait itself is reported with its step
-            told = driver.clock()
+        nonlocal reported_at
+        if seen and driver.clock() - reported_at >= limits.TELL_AGAIN:  # the wait itself is reported with its step
+            reported_at = driver.clock()
             lost = formatted("; {}", seen)
             driver.events.note(
                 _(
                     "waiting for {subject} ({details:.0f} s elapsed, timeout {timeout:g} s){lost}",
                     subject=what,
-                    details=told - begun,
+                    details=reported_at - begun,
                     timeout=timeout,
                     lost=lost,
                 )
@@ -99,16 +99,16 @@ def first_healthy(driver: Driver, nodes: Sequence[str], likely: str = "") -> Cal
 def call_election(driver: Driver, step: s.Step, candidate: ElectionCandidate) -> bool:
     """Make a newly started member start an election, and return whether that worked. If not, its election timer will."""
     try:
-        said = driver.act(step, election.call(candidate)).text.strip()
+        output = driver.act(step, election.call(candidate)).text.strip()
     except RemoteError as error:
-        said = error.message
-    if said == election.CALLED:
+        output = error.message
+    if output == election.CALLED:
         return True
     driver.events.note(
         _(
             "{node}: could not trigger an election ({details}); waiting for the election timeout",
             node=step.node,
-            details=said or _("no answer"),
+            details=output or _("no answer"),
         )
     )
     return False

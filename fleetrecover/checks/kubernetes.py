@@ -18,16 +18,18 @@ def with_kubernetes(conclusion: Conclusion, health: kubernetes.KubernetesHealth)
     """Add the checks and findings of the API servers. A healthy etcd that Kubernetes cannot rely on is `degraded`."""
     if not health.checks:
         return conclusion
-    judgement = replace(conclusion.judgement, checks=(*conclusion.judgement.checks, *health.checks))
+    verification = replace(conclusion.judgement, checks=(*conclusion.judgement.checks, *health.checks))
     diagnosis = replace(conclusion.diagnosis, findings=ranked((*conclusion.diagnosis.findings, *health.findings)))
     failed = [check for check in health.checks if not check.ok]
     if not failed or diagnosis.verdict is not Verdict.HEALTHY:
-        return replace(conclusion, diagnosis=diagnosis, judgement=judgement)
+        return replace(conclusion, diagnosis=diagnosis, judgement=verification)
     why = _(
         "etcd is healthy, but Kubernetes needs attention ({check})", check=", ".join(check.name for check in failed)
     )
     diagnosis = replace(diagnosis, verdict=Verdict.DEGRADED, why=why)
-    return replace(conclusion, diagnosis=diagnosis, judgement=judgement, next=_("Next: {cure}.", cure=failed[0].cure))
+    return replace(
+        conclusion, diagnosis=diagnosis, judgement=verification, next=_("Next: {cure}.", cure=failed[0].cure)
+    )
 
 
 def is_applicable(conclusion: Conclusion) -> bool:

@@ -90,9 +90,9 @@ def without(survey: Survey, conclusion: Conclusion, host: str) -> Without:
             hint=_("hosts: {hosts}", hosts=", ".join(names)),
         )
     voters = conclusion.diagnosis.voters
-    others = [seat for seat in voters if seat.host != host]
-    healthy = [seat for seat in others if seat.host is not None and survey.node(seat.host).healthy]
-    logs = [seat for seat in others if seat.host is not None and _has_own_wal(survey.node(seat.host), seat)]
+    others = [member for member in voters if member.host != host]
+    healthy = [member for member in others if member.host is not None and survey.node(member.host).healthy]
+    logs = [member for member in others if member.host is not None and _has_own_wal(survey.node(member.host), member)]
     enough = quorum(len(voters)) if voters else 0
     reasons = _reasons(survey, host, voters, healthy)
     return Without(
@@ -108,8 +108,8 @@ def without(survey: Survey, conclusion: Conclusion, host: str) -> Without:
     )
 
 
-def _has_own_wal(node: NodeFacts, seat: ClusterMember) -> bool:
-    return node.accessible and node.log is not None and node.log.node_id == seat.id
+def _has_own_wal(node: NodeFacts, member: ClusterMember) -> bool:
+    return node.accessible and node.log is not None and node.log.node_id == member.id
 
 
 def _reasons(
@@ -119,7 +119,7 @@ def _reasons(
     if not voters or not survey.healthy:
         return (_("the cluster has no quorum now"),)
     enough = quorum(len(voters))
-    if any(seat.host == host for seat in voters) and len(healthy) < enough:
+    if any(member.host == host for member in voters) and len(healthy) < enough:
         return (
             ngettext(
                 "{voters} of {count} is left, and {enough} make a quorum",

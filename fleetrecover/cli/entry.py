@@ -41,8 +41,8 @@ def greet(words: list[str]) -> bool:
         or not os.isatty(2)
     ):
         return False
-    said = words[words.index("--lang") + 1 :][:1] if "--lang" in words else [of_locale(os.environ)]
-    os.write(2, GREETINGS[said == ["zh"]].encode())
+    requested = words[words.index("--lang") + 1 :][:1] if "--lang" in words else [of_locale(os.environ)]
+    os.write(2, GREETINGS[requested == ["zh"]].encode())
     return True
 
 

@@ -66,7 +66,11 @@ def page(command: Any) -> str:
 
 
 def _options(entry: ManualEntry) -> list[str]:
-    return [line for written, told in entry.options for line in (".TP", f".B {_roff(written)}", _roff(told) or "\\&")]
+    return [
+        line
+        for written, help_text in entry.options
+        for line in (".TP", f".B {_roff(written)}", _roff(help_text) or "\\&")
+    ]
 
 
 def _paragraphs(text: str) -> str:

@@ -51,14 +51,14 @@ def diagnose_file(origin: Path, wish: RecoverOptions) -> int:
     from fleetrecover.report.diagnosis import print_diagnosis
 
     _refuse_salvage(wish)
-    found, told = offline.concluded(offline.read(origin), wish)
+    found, conclusion = offline.concluded(offline.read(origin), wish)
     if settings.json:
-        print_json(diagnosis_document(found, told.diagnosis))
+        print_json(diagnosis_document(found, conclusion.diagnosis))
     else:
         say(_("state at {taken_at}, from {origin}", taken_at=found.taken_at, origin=origin))
         again = f"fleetrecover diagnose --from {quote(str(origin))}"
-        print_diagnosis(settings.out, found, told.diagnosis, whole=settings.verbose, again=again)
-    return told.exit_code
+        print_diagnosis(settings.out, found, conclusion.diagnosis, whole=settings.verbose, again=again)
+    return conclusion.exit_code
 
 
 def plan_file(origin: Path, wish: RecoverOptions) -> tuple[Survey, Diagnosis, Plan | None]:
@@ -71,8 +71,8 @@ def plan_file(origin: Path, wish: RecoverOptions) -> tuple[Survey, Diagnosis, Pl
     return offline.plan_of(offline.read(origin), wish, run=new_run(), started=now())
 
 
-def _refuse_salvage(wish: RecoverOptions) -> None:
-    if wish.base is not None or wish.accept_damage:
+def _refuse_salvage(options: RecoverOptions) -> None:
+    if options.base is not None or options.accept_damage:
         raise UsageError(
             _("--base and --accept-damage need the members' files, which a saved survey lacks"),
             hint=_("leave --from out"),

@@ -212,10 +212,10 @@ def _run(words: Sequence[str], heard: Interruption) -> int:
         return fail(InputError(f"{error.filename}: {error.strerror}"))
     except Terminated as ended:
         with suppress(OSError):  # the terminal may have been hung up
-            told = heard.error(settings.command)
-            told.message = formatted("{}: {}", ended, told.message)
-            told.code = ended.code
-            fail(told)
+            interruption = heard.error(settings.command)
+            interruption.message = formatted("{}: {}", ended, interruption.message)
+            interruption.code = ended.code
+            fail(interruption)
         return ended.code
     except typer.Exit as error:
         return int(error.exit_code)

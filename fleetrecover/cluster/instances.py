@@ -116,9 +116,9 @@ def derived_instance(survey: Survey, node: NodeFacts) -> Container | None:
     if type(rt) is not type(runtime.runtime_of(survey.fleet, model.host)) or rt.within(own.spec):
         return None
     best = max((each.log for each in survey.nodes if each.log is not None), key=lambda log: log.last, default=None)
-    seats = live_seats(survey, survey.healthy) or (members_of(survey, best.configuration_at_end) if best else ())
+    members = live_seats(survey, survey.healthy) or (members_of(survey, best.configuration_at_end) if best else ())
     try:
-        return future_instance(survey, node, derived(survey, seats, node, own.spec, model.hostname)[0], own.image_id)
+        return future_instance(survey, node, derived(survey, members, node, own.spec, model.hostname)[0], own.image_id)
     except FleetRecoverError:
         return None  # the planner reports why
 

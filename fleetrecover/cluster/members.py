@@ -215,7 +215,9 @@ def _match_hosts(survey: Survey, members: tuple[Member, ...], learners: frozense
             )
         )
     order = {node.name: position for position, node in enumerate(survey.nodes)}
-    return tuple(sorted(found, key=lambda seat: (order.get(seat.host or "", len(order)), seat.id)))
+    return tuple(
+        sorted(found, key=lambda cluster_member: (order.get(cluster_member.host or "", len(order)), cluster_member.id))
+    )
 
 
 def _may_run_elsewhere(

@@ -47,7 +47,7 @@ def runs_without_mount(node: NodeFacts, instance: Container | None) -> bool:
     data = node.data
     if data is None or data.absent is None:
         return False
-    if not data.wal and any(not keep.path.startswith(spare_root(data.path)) for keep in node.open_keeps()):
+    if not data.wal and any(not run_dir.path.startswith(spare_root(data.path)) for run_dir in node.open_keeps()):
         return True  # a run has judged so, and may have moved the files since
     if data.absent.written is None:
         return False

@@ -117,8 +117,8 @@ def as_data(data: str, target: str) -> list[str]:
 def enough(where: str, need: int) -> list[str]:
     """Return lines that exit with NO_SPACE unless `need` bytes and a small margin are free."""
     kib = kib_for(need)
-    said = f'echo "{kib} KiB needed, $free KiB free in" {quote(where)} >&2; exit {NO_SPACE}'
-    return unless_free(quote(where), str(kib), said)
+    report_shortage = f'echo "{kib} KiB needed, $free KiB free in" {quote(where)} >&2; exit {NO_SPACE}'
+    return unless_free(quote(where), str(kib), report_shortage)
 
 
 def probe_reflink(paths: RunPaths) -> Action:

@@ -276,8 +276,8 @@ def _started(cli: str, name: str, how: str = "start") -> str:
 
 def _minding(name: str, lines: Sequence[str], *, timeout: float, undo: str = "") -> Action:
     """Build an action whose lines include `UNSEEN`, which is displayed as a one-line comment."""
-    told = "# unseen: kill processes of a container that its runtime reports as stopped"
-    shown = "\n".join(told if line is UNSEEN else line for line in lines)
+    comment = "# unseen: kill processes of a container that its runtime reports as stopped"
+    shown = "\n".join(comment if line is UNSEEN else line for line in lines)
     return Action.of(name, [f"export {ONE_THREAD}", *lines], timeout=timeout, undo=undo, shown=shown)
 
 

@@ -93,8 +93,8 @@ def server_files(server: str) -> Probe[ServerFiles]:
 """
 
     def parse(result: Result) -> ServerFiles:
-        said = dict(line.partition("=")[::2] for line in result.text.splitlines())
-        return ServerFiles("config" in said, "token" in said, said.get("ca", "")[:64])
+        values = dict(line.partition("=")[::2] for line in result.text.splitlines())
+        return ServerFiles("config" in values, "token" in values, values.get("ca", "")[:64])
 
     return Probe(Command("server-files", script, timeout=limits.PEEK), parse)
 

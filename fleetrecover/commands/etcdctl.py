@@ -403,5 +403,5 @@ def _says_healthy(result: Result) -> bool:
 
     'http://127.0.0.1:56491 is unhealthy: failed to commit proposal: Active Alarm(s): NOSPACE'
     """
-    said = result.text + result.error_text
-    return (result.exit_code == 0 and " is healthy" in said) or ALARMED in said
+    output = result.text + result.error_text
+    return (result.exit_code == 0 and " is healthy" in output) or ALARMED in output

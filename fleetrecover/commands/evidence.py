@@ -73,8 +73,8 @@ def made(member: str, wal: str = "") -> Probe[float | None]:
     script = f"stat -c %W {quote(wal or member + '/wal')} 2>/dev/null\n"
 
     def parse(result: Result) -> float | None:
-        said = result.text.strip()
-        return moment(float(said)) if said.isdigit() and said != "0" else None
+        output = result.text.strip()
+        return moment(float(output)) if output.isdigit() and output != "0" else None
 
     return Probe(Command("made", script, timeout=limits.PEEK, ok_codes=(0, 1)), parse)
 

@@ -158,7 +158,7 @@ def work_dir(path: str) -> Probe[WorkDir]:
 
 def parse_listing(path: str, text: str) -> DataListing:
     """Parse the output of `data_listing`. Raises FormatError."""
-    single, several, keeps = _gathered(text)
+    single, several, run_dirs = _gathered(text)
     real = single.get("real", "")  # always printed first, so output without it is invalid, not empty
     if not real.startswith("/"):
         raise FormatError(
@@ -170,14 +170,14 @@ def parse_listing(path: str, text: str) -> DataListing:
     if data.absent is not None and not data.absent.is_link:
         without_mount = replace(data, absent=None, unused_mount=data.absent)
     # Nothing may be written where the disk belongs: the next mount would hide it.
-    if data.absent is not None and all(posixpath.dirname(keep["path"]) == spare_root(path) for keep in keeps):
+    if data.absent is not None and all(posixpath.dirname(run_dir["path"]) == spare_root(path) for run_dir in run_dirs):
         data = replace(data, keep_root=spare_root(path), unwritable="")
     return DataListing(
         data=data,
         without_mount=without_mount,
         files=_with_wal(files, apart or astray) if "wal" in single else files,
-        keeps=tuple(_keep(keep) for keep in keeps if _RUN.fullmatch(posixpath.basename(keep["path"]))),
-        kept_files={posixpath.basename(keep["path"]): _kept_files(keep) for keep in keeps},
+        keeps=tuple(_keep(run_dir) for run_dir in run_dirs if _RUN.fullmatch(posixpath.basename(run_dir["path"]))),
+        kept_files={posixpath.basename(run_dir["path"]): _kept_files(run_dir) for run_dir in run_dirs},
         hold=_hold(single),
     )
 
@@ -186,7 +186,7 @@ def _gathered(text: str) -> tuple[dict[str, str], dict[str, list[str]], list[dic
     """Split a listing into single values, repeated values, and the values of each run directory."""
     single: dict[str, str] = {}
     several: dict[str, list[str]] = {key: [] for key in ("other", "inner", "file", "walfile", "astray")}
-    keeps: list[dict[str, Any]] = []
+    run_dirs: list[dict[str, Any]] = []
     for line in text.split("\n"):
         key, found, value = line.partition("=")
         if not found:
@@ -194,31 +194,31 @@ def _gathered(text: str) -> tuple[dict[str, str], dict[str, list[str]], list[dic
         if key in several:
             several[key].append(value)
         elif key == "keep":
-            keeps.append(_found_keep(value))
-        elif not keeps or not _is_of_keep(keeps[-1], key, value):
+            run_dirs.append(_found_keep(value))
+        elif not run_dirs or not _is_of_keep(run_dirs[-1], key, value):
             single.setdefault(key, value)
-    return single, several, keeps
+    return single, several, run_dirs
 
 
 _PROOFS = ("proof", "takenback", "noted")
 
 
-def _is_of_keep(keep: dict[str, Any], key: str, value: str) -> bool:
+def _is_of_keep(run_dir: dict[str, Any], key: str, value: str) -> bool:
     """Add a value to a run directory. Return False if the key describes the data directory instead."""
     if key in ("discarded", "withdrawn"):
-        keep[key].append(value)
+        run_dir[key].append(value)
     elif key in ("pin", *_PROOFS, "keepsize", "before", "elsewhere", "elsewheresize"):
-        keep[key] = value
+        run_dir[key] = value
     elif key == "part":
-        keep["parts"].add(value)
+        run_dir["parts"].add(value)
     elif key == "kept":
-        keep["files"].append(_wal_file(value))
+        run_dir["files"].append(_wal_file(value))
     elif key == "keptwal":
-        keep["wal"].append(_wal_file(value))
+        run_dir["wal"].append(_wal_file(value))
     elif key == "keptapart":
-        keep["apart"] = True
+        run_dir["apart"] = True
     elif key == "keptwalsize":
-        keep["walsize"] += int(_number(value))
+        run_dir["walsize"] += int(_number(value))
     else:
         return False
     return True
@@ -294,10 +294,10 @@ def _keep(found: Mapping[str, Any]) -> RunDir:
     path = str(found["path"])
     problem = None
     before: Sequence[Mapping[str, Any]] = []
-    pin: RunManifest | None = None
+    manifest: RunManifest | None = None
     proofs: dict[str, Proof] = {}
     try:
-        pin = parse_pin(found["pin"]) if "pin" in found else None
+        manifest = parse_pin(found["pin"]) if "pin" in found else None
         proofs = {key: parse_proof(found[key]) for key in _PROOFS if key in found}
         before = _before(found["before"]) if "before" in found else []
     except FormatError as error:
@@ -305,7 +305,7 @@ def _keep(found: Mapping[str, Any]) -> RunDir:
     return RunDir(
         run=posixpath.basename(path),
         path=path,
-        pin=pin,
+        pin=manifest,
         containers="containers.json" in parts,
         original="original" in parts,
         partial="partial" in parts,

@@ -22,8 +22,8 @@ def _parts(reference: str) -> tuple[str, str]:
 def has(reference: str) -> Probe[str | None]:
     """Check for the program in that version. The result is the reference, or None."""
     program, version = _parts(reference)
-    said = f"$(env -i {quote(program)} --version 2>/dev/null | sed -n 's/^etcd Version: //p')"
-    same = f'[ "{said}" = {quote(version)} ]' if version else f"[ -x {quote(program)} ]"
+    printed_version = f"$(env -i {quote(program)} --version 2>/dev/null | sed -n 's/^etcd Version: //p')"
+    same = f'[ "{printed_version}" = {quote(version)} ]' if version else f"[ -x {quote(program)} ]"
     script = f"if [ -x {quote(program)} ] && {same}; then echo {quote(reference)}; fi\n"
     return Probe(
         Command("has-program", script, timeout=limits.PEEK, shown=f"{program} --version"),

@@ -114,17 +114,17 @@ def schedule_script(
     given = join([word for entry in (*environment, *inherited) for word in ("-e", entry)])
     filled = [entry for entry in environment if not entry.endswith("=")]  # an empty variable is not an absent option
     if cli == ON_HOST:
-        means, image = join(["env", *filled, "etcdctl"]), "true"
+        client_command, image = join(["env", *filled, "etcdctl"]), "true"
     elif cli == pods.CLI:
-        means = join(pods.inside(pods.OWN, [], [*filled, "etcdctl"]))
+        client_command = join(pods.inside(pods.OWN, [], [*filled, "etcdctl"]))
         manifest = quote(f"{pods.MANIFESTS}/{pods.file_of(container)}")
         image = f"sed -n 's|^[ -]*image: *[^[:alnum:]]*\\([[:alnum:]./:@_-]*\\).*|\\1|p' {manifest}"
     else:
         image = '"$cli" inspect --type container -f "{{.Config.Image}}" "$container"'
-        means = f'"$cli" exec {given} "$container" etcdctl'
+        client_command = f'"$cli" exec {given} "$container" etcdctl'
     if ctl.logs_in:
-        means = f'ETCDCTL_USER=$(cat "$home/login") {means} --dial-timeout={limits.ETCD_LOGIN:g}s'
-    functions = function("ctl", f'{means} "$@"') + function("etcd_image", image) + FREE_KIB
+        client_command = f'ETCDCTL_USER=$(cat "$home/login") {client_command} --dial-timeout={limits.ETCD_LOGIN:g}s'
+    functions = function("ctl", f'{client_command} "$@"') + function("etcd_image", image) + FREE_KIB
     functions += function("flush", flush_file('"$1"'))
     return f"#!/bin/sh\n# Written by fleetrecover; changes are lost.\n{functions}" + node_script(
         "schedule.sh",

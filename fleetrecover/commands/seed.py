@@ -64,13 +64,17 @@ def contents(root: str, read: Sequence[Range], hashed: Sequence[Range]) -> Probe
     lines += [_hash_of(root, each) for each in hashed]
 
     def parse(result: Result) -> tuple[bytes | str, ...]:
-        said = result.text.splitlines()
-        if len(said) != len(read) + len(hashed):
+        answers = result.text.splitlines()
+        if len(answers) != len(read) + len(hashed):
             raise FormatError(
-                _("received {count} lines, expected {read_count}", count=len(said), read_count=len(read) + len(hashed)),
+                _(
+                    "received {count} lines, expected {read_count}",
+                    count=len(answers),
+                    read_count=len(read) + len(hashed),
+                ),
                 source=root,
             )
-        return *map(bytes.fromhex, said[: len(read)]), *said[len(read) :]
+        return *map(bytes.fromhex, answers[: len(read)]), *answers[len(read) :]
 
     timeout = limits.for_bytes(sum(most for *__, most in hashed))
     return Probe(Command("seed-contents", SHA + "\n".join([*lines, ""]), timeout=timeout), parse)

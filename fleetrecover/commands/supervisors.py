@@ -74,8 +74,8 @@ def _parse(result: Result) -> tuple[Supervisor, ...]:
         elif line == "settings":
             settings = True
         elif word == "held":
-            unit, _, said = rest.partition(" ")
-            run, _, was = said.partition(" ")
+            unit, _, properties = rest.partition(" ")
+            run, _, was = properties.partition(" ")
             held[unit] = (run, was)
         elif line == "units" or not line:
             units.append({})

@@ -129,10 +129,10 @@ def on_hosts(fleet: Fleet, commands: Iterable[tuple[Host, str]]) -> list[str]:
     for host, command in commands:
         alike.setdefault(on_host(fleet, replace(host, address=_ANY), command), []).append((host, command))
     lines = []
-    for line, told in alike.items():
-        hosts = " ".join(host.address for host, _ in told)
+    for line, same_line in alike.items():
+        hosts = " ".join(host.address for host, _ in same_line)
         loop = f"for host in {hosts}; do {line.replace(_ANY, '$host')}; done"
-        lines.append(loop if len(told) > 1 else on_host(fleet, *told[0]))
+        lines.append(loop if len(same_line) > 1 else on_host(fleet, *same_line[0]))
     return lines
 
 
@@ -259,12 +259,12 @@ def refuse_without_rights(
     Such a login cannot see our backups either. It must not undo, remove, restore or save anything, or report anything
     as missing.
     """
-    told = {
+    lacking = {
         node.name: (node.data.who, why, node.data.no_engine)
         for node in nodes
         if node.reachable and node.data is not None and (why := missing_permission(node.data, write=write))
     }
-    refuse(told, undone)
+    refuse(lacking, undone)
 
 
 def refuse(told: Mapping[str, tuple[str, str, str]], undone: str = _("nothing was changed")) -> None:
@@ -288,10 +288,10 @@ def engine_advice(survey: Survey, node: NodeFacts) -> str:
             unit=unit.name,
             by_unit=by_unit(node, unit),
         )
-    said = (node.cli_problem.message if node.cli_problem else "").lower()
+    error_text = (node.cli_problem.message if node.cli_problem else "").lower()
     hand = runtime_of(survey.fleet, node.host).hand
     return formatted(
-        "{}: {}", node.name, hand.when_mute(said, lambda command: on_host(survey.fleet, node.host, command))
+        "{}: {}", node.name, hand.when_mute(error_text, lambda command: on_host(survey.fleet, node.host, command))
     )
 
 

@@ -111,9 +111,9 @@ def undo_without(run: str, survivor: str) -> str:
 
 
 def _put_in_place(survey: Survey, node: NodeFacts, run: str) -> str:
-    keep, data = node.keep(run), node.data
-    assert keep is not None and data is not None
-    work = posixpath.join(keep.path, "work")
+    run_dir, data = node.keep(run), node.data
+    assert run_dir is not None and data is not None
+    work = posixpath.join(run_dir.path, "work")
     if data.wal:
         return _(
             "on {node} move {work}/member to {real}, and the contents of its `wal` to {wal}",
@@ -151,9 +151,11 @@ def continue_from_advice(
 
     With `by_hand`, the operator has to move the other sides away, because they may be the same machine.
     """
-    keeps = [keep for side in sides for node in side.nodes if (keep := run_using_data(node)) is not None]
+    run_dirs = [run_dir for side in sides for node in side.nodes if (run_dir := run_using_data(node)) is not None]
     survivors = {
-        keep.pin.survivor: keep.run for keep in keeps if keep.pin is not None and keep.pin.kind != Remedy.REPAIR
+        run_dir.pin.survivor: run_dir.run
+        for run_dir in run_dirs
+        if run_dir.pin is not None and run_dir.pin.kind != Remedy.REPAIR
     }
     silent = next((node.name for node in survey.nodes if node.name in survivors and not node.accessible), None)
     if silent is not None:  # its data is unknown, so a plain undo would be refused
@@ -189,12 +191,12 @@ def _keeping(survey: Survey, side: History, others: Sequence[History], *, by_han
     by_hand = by_hand or not all(can_give_up(survey, side, other) for other in others)
     if survivor is not None and not by_hand and is_best_of(side, survivor):
         return suggest("`{recover}`", recover=recover_from(survivor.name))
-    told = [
+    moves = [
         (node.host, move_away(survey, node, "" if other.empty and node.living else GIVEN_UP))
         for other in others
         for node in other.nodes
     ]
-    return suggest("{lines}, then `{recover}`", lines=", ".join(f"`{line}`" for line in on_hosts(survey.fleet, told)))
+    return suggest("{lines}, then `{recover}`", lines=", ".join(f"`{line}`" for line in on_hosts(survey.fleet, moves)))
 
 
 def from_database(survey: Survey, side: History) -> str | None:

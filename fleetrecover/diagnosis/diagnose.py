@@ -71,7 +71,7 @@ def _strands_clients(survey: Survey, found: Diagnosis, survivor: str) -> bool:
     return any(not foreign_bootstrap(survey, node, survey.node(survivor)) for node in serving)
 
 
-def _given_up_by_run(survey: Survey, wish: RecoverOptions) -> tuple[str, ...]:
+def _given_up_by_run(survey: Survey, options: RecoverOptions) -> tuple[str, ...]:
     """Return the fenced hosts that the open run gives up, if it has moved data or `--survivor` names its survivor again.
 
     Their WAL has removed the survivor, or has diverged from that of a reseed's survivor. After the fence, the diagnosis no
@@ -80,7 +80,7 @@ def _given_up_by_run(survey: Survey, wish: RecoverOptions) -> tuple[str, ...]:
     run = find_open_run(survey)
     if run is None or run.kind != Remedy.RESET or survey.healthy:
         return ()
-    if wish.survivor != run.survivor and not (run.pinned and wish.survivor is None):
+    if options.survivor != run.survivor and not (run.pinned and options.survivor is None):
         return ()
     source = survey.at_hand(run.survivor)
     if source is None or (kept := source.log) is None:
@@ -125,18 +125,20 @@ def _giving_up(survey: Survey, found: Diagnosis, hosts: tuple[str, ...]) -> Diag
     return replace(found, choice=choice, findings=findings, given_up=hosts)
 
 
-def _dead_arguments(wish: RecoverOptions) -> tuple[str, ...]:
+def _dead_arguments(options: RecoverOptions) -> tuple[str, ...]:
     """Return the arguments of `--dead` as the operator spelled them, one for each host."""
-    spelling = {name: word for word, name in sorted(wish.spelt, reverse=True)}
-    return tuple(sorted(spelling.get(name, name) for name in wish.dead))
+    spelling = {name: word for word, name in sorted(options.spelt, reverse=True)}
+    return tuple(sorted(spelling.get(name, name) for name in options.dead))
 
 
-def _options(wish: RecoverOptions) -> str:
+def _options(options: RecoverOptions) -> str:
     """Return the options that a command needs to act on this diagnosis."""
-    dead = "".join(f" --dead {quote(word)}" for word in _dead_arguments(wish))
-    salvage = (f" --base {quote(wish.base)}" if wish.base else "") + (" --accept-damage" if wish.accept_damage else "")
-    survivor = f" --survivor {quote(wish.survivor)}" if wish.survivor else ""
-    bump = f" --bump-revision {wish.bump}" if wish.bump else ""
+    dead = "".join(f" --dead {quote(word)}" for word in _dead_arguments(options))
+    salvage = (f" --base {quote(options.base)}" if options.base else "") + (
+        " --accept-damage" if options.accept_damage else ""
+    )
+    survivor = f" --survivor {quote(options.survivor)}" if options.survivor else ""
+    bump = f" --bump-revision {options.bump}" if options.bump else ""
     return dead + salvage + survivor + bump
 
 
@@ -144,9 +146,9 @@ def _declaring(finding: Finding, dead: tuple[str, ...]) -> Finding:
     return replace(finding, advice=with_dead(finding.advice, dead)) if dead else finding
 
 
-def _judge(survey: Survey, wish: RecoverOptions) -> Diagnosis:
+def _judge(survey: Survey, options: RecoverOptions) -> Diagnosis:
     run = find_open_run(survey)
-    found = [*node_findings(survey, wish), *(finding for rule in RULES for finding in rule(survey))]
+    found = [*node_findings(survey, options), *(finding for rule in RULES for finding in rule(survey))]
     unsupported = next(instances.unsupported_findings(survey), None)
     if unsupported is not None and not survey.healthy:
         # The advice for a missing runtime or instance would create a second etcd beside the kubelet's.
@@ -161,29 +163,29 @@ def _judge(survey: Survey, wish: RecoverOptions) -> Diagnosis:
     if half is not None and not survey.healthy:
         return replace(blocked(half, (), None, found, run), verdict=Verdict.QUORUM_LOST)
     # A WAL that we could not look at must not be mistaken for a lost one.
-    unseen = _not_seen(survey, wish)
+    unseen = _not_seen(survey, options)
     if unseen is not None:
         return blocked(unseen, (), None, found, run)
     # The logs of different clusters cannot be compared.
-    clusters = cluster_ids(survey, wish)
+    clusters = cluster_ids(survey, options)
     if len(clusters) > 1:
         # An interrupted restore leaves the old cluster ID on some nodes and the new one on others.
         mixed = two_clusters(survey, by_cluster(survey, clusters.values()))
         return restore_open(run, (), found) or blocked(mixed, (), None, found, run)
     if survey.healthy:
-        return with_quorum(survey, wish, survey.healthy, found, run)
+        return with_quorum(survey, options, survey.healthy, found, run)
     damaged = damaged_rancher_finding(survey)
     if damaged is not None:
         others = [each for each in found if each.message != damaged.message]
         return replace(blocked(damaged, (), None, others, run), verdict=Verdict.QUORUM_LOST)
-    return without_quorum(survey, wish, found, run)
+    return without_quorum(survey, options, found, run)
 
 
-def _not_seen(survey: Survey, wish: RecoverOptions) -> Finding | None:
+def _not_seen(survey: Survey, options: RecoverOptions) -> Finding | None:
     """Return the first finding about data that we may not read or cannot locate, unless a member is healthy."""
     if survey.healthy:
         return None
-    there = [node for node in survey.nodes if node.reachable and node.name not in wish.dead]
+    there = [node for node in survey.nodes if node.reachable and node.name not in options.dead]
     found = [each for node in there for each in (*forbidden(survey, node), *ambiguous_instance_findings(survey, node))]
     return next(iter(found), None) or unknown.blind_host_finding(survey)
 

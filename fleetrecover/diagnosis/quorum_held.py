@@ -80,7 +80,7 @@ def with_quorum(
 
 def _with_remedy(
     survey: Survey,
-    wish: RecoverOptions,
+    options: RecoverOptions,
     known: tuple[ClusterMember, ...],
     degrading: list[Finding],
     found: list[Finding],
@@ -101,7 +101,7 @@ def _with_remedy(
         remedy = Remedy.FINISH if run else Remedy.NONE
         return Diagnosis(Verdict.HEALTHY, remedy, known, ranked(found), open_run=run, why=_healthy(known))
     remedy = Remedy.REPAIR if not whole else Remedy.FINISH if run else Remedy.NONE
-    vain = _unusable_survivor(survey, wish) if remedy is Remedy.REPAIR else None
+    vain = _unusable_survivor(survey, options) if remedy is Remedy.REPAIR else None
     if vain is not None:
         return replace(blocked(vain, known, None, found, run), verdict=Verdict.DEGRADED)
     why = _(
@@ -166,20 +166,20 @@ SURVIVOR_WITHOUT_WAL = NO_SURVIVOR.variant(
 )
 
 
-def _unusable_survivor(survey: Survey, wish: RecoverOptions) -> Finding | None:
+def _unusable_survivor(survey: Survey, options: RecoverOptions) -> Finding | None:
     """Return a finding if `--survivor` names a host without a readable WAL, although no survivor is needed yet.
 
     A repair that is interrupted after it has stopped the only healthy member would refuse to resume with the same options.
     """
-    if wish.survivor is None or survey.node(wish.survivor).log is not None:
+    if options.survivor is None or survey.node(options.survivor).log is not None:
         return None
-    refusal, named = SURVIVOR_WITHOUT_WAL.on(wish.survivor), survey.node(wish.survivor)
+    refusal, named = SURVIVOR_WITHOUT_WAL.on(options.survivor), survey.node(options.survivor)
     return refusal if named.accessible else unreachable_survivor_finding(survey, named, refusal.advice)
 
 
 def _forced(survey: Survey, known: Sequence[ClusterMember]) -> bool:
     """Return whether a member runs in a container with --force-new-cluster, which a repair recreates without the flag."""
-    own = [in_place(survey, survey.node(seat.host)) for seat in known if seat.host is not None]
+    own = [in_place(survey, survey.node(member.host)) for member in known if member.host is not None]
     return any(each is not None and each.forced and each.role is None and each.running for each in own)
 
 
@@ -191,6 +191,6 @@ def _split_brain(
     run: ActiveRun | None,
 ) -> Diagnosis:
     apart = by_cluster(survey, sides)
-    told = joined(_(" against "), (side.names for side in apart))
-    cause = SPLIT_BRAIN.on(None, sides=told, advice=conflict_advice(survey, apart))
+    side_names = joined(_(" against "), (side.names for side in apart))
+    cause = SPLIT_BRAIN.on(None, sides=side_names, advice=conflict_advice(survey, apart))
     return blocked(between(cause, apart), known, None, found, run)

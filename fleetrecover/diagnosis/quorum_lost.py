@@ -228,9 +228,11 @@ def _without(found: Sequence[Finding], cause: Finding) -> list[Finding]:
     return [each for each in found if each.message != cause.message]
 
 
-def _away_finding(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterMember], away: Sequence[str]) -> Finding:
+def _away_finding(
+    survey: Survey, options: RecoverOptions, known: Sequence[ClusterMember], away: Sequence[str]
+) -> Finding:
     """Return the finding for voters that cannot be stopped. If only their container engines are down, that is the cause."""
-    missing = unaccounted_finding(survey, away, accountable(survey, wish, known), dead=wish.dead)
+    missing = unaccounted_finding(survey, away, accountable(survey, options, known), dead=options.dead)
     without_engine = [node for node in survey.nodes if node.name in away and node.reachable and not node.accessible]
     if len(without_engine) < len(away):
         return missing
@@ -242,14 +244,14 @@ def _away_finding(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterM
 
 def _choose_able(
     survey: Survey,
-    wish: RecoverOptions,
+    options: RecoverOptions,
     candidates: Sequence[Candidate],
     known: Sequence[ClusterMember],
     anew: Mapping[str, str],
 ) -> Choice | NoChoice:
     """Choose the survivor. Among WALs that end at the same entry, prefer a host that can run etcd as it is."""
-    choice = choose(survey, wish, candidates, known, anew)
-    if wish.survivor is not None or isinstance(choice, NoChoice):
+    choice = choose(survey, options, candidates, known, anew)
+    if options.survivor is not None or isinstance(choice, NoChoice):
         return choice
 
     def able(host: str) -> bool:
@@ -259,7 +261,7 @@ def _choose_able(
     ends = {candidate.host: candidate.end for candidate in candidates}
     equal = (host for host in choice.ranking if ends.get(host) == ends[choice.survivor] and able(host))
     for host in () if able(choice.survivor) or survey.node(choice.survivor).damage else equal:
-        other = choose(survey, replace(wish, survivor=host), candidates, known, anew)
+        other = choose(survey, replace(options, survivor=host), candidates, known, anew)
         if isinstance(other, Choice) and other.proof is choice.proof and not other.loses:
             why = _("its WAL ends at the same entry as that of {first}, which cannot run etcd", first=choice.survivor)
             return replace(other, overridden=False, why=why, beyond=choice.beyond)
@@ -268,7 +270,7 @@ def _choose_able(
 
 def _with_nobody(
     survey: Survey,
-    wish: RecoverOptions,
+    options: RecoverOptions,
     known: tuple[ClusterMember, ...],
     choice: NoChoice,
     other: Choice | NoChoice | None,
@@ -276,13 +278,13 @@ def _with_nobody(
     run: ActiveRun | None,
 ) -> Diagnosis:
     """Diagnose a cluster without an eligible survivor. `other` is the choice that would be made without `--survivor`."""
-    cause = _nobody_finding(choice, other, _left_by_hand(survey, wish, choice))
+    cause = _nobody_finding(choice, other, _left_by_hand(survey, options, choice))
     if not choice.contradiction and not isinstance(other, Choice):
         cause = explained_by_damage(survey, cause)
     inside = next((each for each in found if each.code == IN_CONTAINER), None)
     if inside is not None and not choice.contradiction:
         cause = inside
-    named = survey.node(wish.survivor) if wish.survivor is not None else None
+    named = survey.node(options.survivor) if options.survivor is not None else None
     if named is not None and not named.accessible:
         return blocked(unreachable_survivor_finding(survey, named, cause.advice), known, None, found, run)
     nobody = blocked(cause, known, None, found, run)
@@ -297,7 +299,7 @@ def _why_lost(voters: int, run: ActiveRun | None) -> str:
 
 def _with_choice(
     survey: Survey,
-    wish: RecoverOptions,
+    options: RecoverOptions,
     known: tuple[ClusterMember, ...],
     choice: Choice,
     found: list[Finding],
@@ -305,12 +307,12 @@ def _with_choice(
 ) -> Diagnosis:
     """Diagnose a cluster with an eligible survivor: a start is enough, a reset is needed, or both are blocked."""
     # A disk that cannot survive may still have newer data, which the recovery would silently lose.
-    ahead = ahead_of_survivor_finding(survey, wish, choice)
+    ahead = ahead_of_survivor_finding(survey, options, choice)
     if ahead is not None:
         return replace(blocked(ahead, known, choice, found, run), verdict=Verdict.QUORUM_LOST)
     aside = frozenset(found.host for found in choice.aside)
-    ready = startable(survey, wish, known, aside)
-    stuck = waits_for_files(survey, wish, known, aside, choice, found, run)
+    ready = startable(survey, options, known, aside)
+    stuck = waits_for_files(survey, options, known, aside, choice, found, run)
     if stuck is not None:
         return stuck
     voters = voting(known)
@@ -319,7 +321,7 @@ def _with_choice(
     moved = [each.host for each in misplaced(survey, known) if each.host in ready]
     if moved and len(ready) >= quorum(len(voters)):
         why = _("the cluster knows {hosts} by an old peer address", hosts=", ".join(moved))
-    if wish.survivor is None and can_elect(survey, known, ready):
+    if options.survivor is None and can_elect(survey, known, ready):
         remedy = Remedy.START
         failures = {name: failed_start_finding(survey, survey.node(name)) for name in ready}
         able = [name for name in ready if failures[name] is None]
@@ -328,8 +330,11 @@ def _with_choice(
         else:
             # The log cannot show whether the cause was fixed since, so a start is still allowed.
             exits = list(filter(None, failures.values()))
-            told = {(CRASH_LOOP.code, each.node) for each in exits}
-            found, why = [*exits, *(each for each in found if (each.code, each.node) not in told)], exits[0].message
+            explained = {(CRASH_LOOP.code, each.node) for each in exits}
+            found, why = (
+                [*exits, *(each for each in found if (each.code, each.node) not in explained)],
+                exits[0].message,
+            )
     # A new member gets the WAL, so it would never get writes that are only in the survivor's database.
     lacking = unlogged_finding([survey.node(choice.survivor)]) if remedy is Remedy.RESET else None
     if lacking is not None:
@@ -339,11 +344,11 @@ def _with_choice(
         if elsewhere is not None:
             return replace(blocked(elsewhere, known, choice, found, run), verdict=Verdict.QUORUM_LOST)
         # A WAL that could not be read may be ahead of the survivor's.
-        unread = unread_finding(survey, wish, choice.survivor)
+        unread = unread_finding(survey, options, choice.survivor)
         if unread is not None:
             return blocked(unread, known, choice, _without(found, unread), run)
-        reseeds = RESEED in (wish.method, run.method if run is not None else "")
-        found = recheck_for_survivor(survey, choice.survivor, wish.dead, found, joins=not reseeds)
+        reseeds = RESEED in (options.method, run.method if run is not None else "")
+        found = recheck_for_survivor(survey, choice.survivor, options.dead, found, joins=not reseeds)
     if remedy is Remedy.START and (barrier := forbidding(remedy, found)) is not None:
         why = barrier.message
     return Diagnosis(
@@ -361,18 +366,18 @@ SURVIVOR_IN_BACKUP = FindingType(
 
 def _kept_by_another(node: NodeFacts) -> Finding | None:
     """Return a finding if the survivor's data is in an open run's backup, which a new run does not read."""
-    keep = next((keep for keep in node.open_keeps() if keep.original), None)
-    if keep is None or node.has_member:
+    run_dir = next((run_dir for run_dir in node.open_keeps() if run_dir.original), None)
+    if run_dir is None or node.has_member:
         return None
-    return SURVIVOR_IN_BACKUP.on(node.name, run=keep.run)
+    return SURVIVOR_IN_BACKUP.on(node.name, run=run_dir.run)
 
 
-def _left_by_hand(survey: Survey, wish: RecoverOptions, choice: NoChoice) -> str:
+def _left_by_hand(survey: Survey, options: RecoverOptions, choice: NoChoice) -> str:
     """Return the advice for salvaging data without a survivor: from a complete WAL, else from the newest database."""
     whole = next(
-        (told for aside in choice.aside if (told := rebuild_database_advice(survey, survey.node(aside.host)))), ""
+        (advice for aside in choice.aside if (advice := rebuild_database_advice(survey, survey.node(aside.host)))), ""
     )
-    left = best_database(survey, wish)
+    left = best_database(survey, options)
     if whole or left is None:
         return whole or backup_advice(survey)
     return suggest("{restore}; writes that are only in its WAL are lost", restore=restore_database_advice(survey, left))
@@ -433,7 +438,7 @@ def resume(
             )
         cause = SURVIVOR_FIXED.on(run.survivor, problem=problem, advice=advice)
         return blocked(cause, known, None, found, run)
-    labels = {seat.id: seat.label for seat in known}
+    labels = {member.id: member.label for member in known}
     choice = discount_earlier_runs(survey, choose_survivor(candidates, labels, run.survivor))
     if adopted(survey.node(run.survivor), run.run):
         # The WAL in place belongs to the reset copy, a new cluster. It proves nothing about the old one.
@@ -459,7 +464,7 @@ def resume(
     )
 
 
-def _pin_problem(survey: Survey, wish: RecoverOptions, run: ActiveRun) -> str:
+def _pin_problem(survey: Survey, options: RecoverOptions, run: ActiveRun) -> str:
     """Return why a run cannot resume from its survivor, or "" if it can."""
     if all(node.name != run.survivor for node in survey.nodes):
         return _("run {run} has chosen {survivor}, which is not in this inventory", run=run.run, survivor=run.survivor)
@@ -469,12 +474,12 @@ def _pin_problem(survey: Survey, wish: RecoverOptions, run: ActiveRun) -> str:
             run=run.run,
             survivor=run.survivor,
         )
-    if wish.survivor not in (None, run.survivor):
+    if options.survivor not in (None, run.survivor):
         return _(
             "run {run} has chosen {run_survivor} and moved data, so the survivor cannot change to {requested}",
             run=run.run,
             run_survivor=run.survivor,
-            requested=wish.survivor,
+            requested=options.survivor,
         )
     if survivor_lost_after_undo(survey, run):
         return _(
@@ -488,7 +493,7 @@ def _pin_problem(survey: Survey, wish: RecoverOptions, run: ActiveRun) -> str:
             run=run.run,
             survivor=run.survivor,
         )
-    if run.survivor in wish.dead:
+    if run.survivor in options.dead:
         return _(
             "run {run} has chosen {survivor} and moved data, so {survivor} cannot be --dead now",
             run=run.run,
@@ -507,7 +512,7 @@ def _blocked_by_voters(
 ) -> Diagnosis:
     """Block the run because voters that it has added are unreachable, and the survivor has no quorum without them."""
     # A reachable host may have the same name as a missing member, which is then named by its ID.
-    labels = [seat.label if survey.at_hand(seat.label) is None else seat.by_id for seat in away]
+    labels = [member.label if survey.at_hand(member.label) is None else member.by_id for member in away]
     names = joined(", ", labels)
     so = _(
         "there is no quorum without {names}, added as a voter after {survivor} was reset",

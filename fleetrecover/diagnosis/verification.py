@@ -106,7 +106,7 @@ def judge(survey: Survey, hashes: Hashes | None, expected: Expectation) -> Verif
         _returned(survey, expected),
         *_unreadable_backups(survey),
     ]
-    members = tuple(seat.label for seat in voting(live_seats(survey, survey.healthy)))
+    members = tuple(member.label for member in voting(live_seats(survey, survey.healthy)))
     if hashes is None:
         return Verification(tuple(checks), members, _revision(survey), None)
     return Verification(tuple(checks), members, _revision(survey), hashes.equal, outliers=find_outliers(survey, hashes))
@@ -114,26 +114,30 @@ def judge(survey: Survey, hashes: Hashes | None, expected: Expectation) -> Verif
 
 def _revision(survey: Survey) -> int:
     """Return the highest revision of a healthy member, or 0 if there is none."""
-    return max((said.revision for said in survey.serving), default=0)
+    return max((status.revision for status in survey.serving), default=0)
 
 
 def _unreadable_backups(survey: Survey) -> list[CheckResult]:
     """Report data and backups that the login may not read. That is not a fault of the cluster, so it does not fail."""
-    told = [
+    problems = [
         formatted("{}: {}", node.name, why)
         for node in survey.nodes
         if node.reachable and (why := missing_permission(node.data, write=False))
     ]
     return (
-        [CheckResult(_("kept by runs"), True, _("not checked: {details}", details=joined("; ", told)), unknown=True)]
-        if told
+        [
+            CheckResult(
+                _("kept by runs"), True, _("not checked: {details}", details=joined("; ", problems)), unknown=True
+            )
+        ]
+        if problems
         else []
     )
 
 
 def _members(survey: Survey, expected: Expectation) -> CheckResult:
     known = live_seats(survey, survey.healthy)
-    voters = {seat.host for seat in known if not seat.learner and seat.name}
+    voters = {member.host for member in known if not member.learner and member.name}
     missing = [name for name in expected.hosts if name not in voters]
     elsewhere = [
         s
@@ -141,13 +145,13 @@ def _members(survey: Survey, expected: Expectation) -> CheckResult:
         if s.host is None and expected.dead is not None and unreachable_member_finding(survey, s, expected.dead)
     ]
     odd = [s.label for s in known if s.learner or not s.name or (s.host is None and s not in elsewhere)]
-    odd += [str(seat.host) for seat in known if seat.host in expected.left_out]
+    odd += [str(member.host) for member in known if member.host in expected.left_out]
     if not known:
         return CheckResult("members", False, _("no healthy member returned a member list"))
     if missing or odd:
-        told = [_("not voting: {missing}", missing=", ".join(missing))] if missing else []
-        told += [_("unexpected or not a voter: {unexpected}", unexpected=", ".join(odd))] if odd else []
-        return CheckResult("members", False, joined("; ", told))
+        problems = [_("not voting: {missing}", missing=", ".join(missing))] if missing else []
+        problems += [_("unexpected or not a voter: {unexpected}", unexpected=", ".join(odd))] if odd else []
+        return CheckResult("members", False, joined("; ", problems))
     return CheckResult(
         "members",
         True,
@@ -160,7 +164,7 @@ def _members(survey: Survey, expected: Expectation) -> CheckResult:
 def _in_place(survey: Survey) -> CheckResult:
     """Check that each member runs on the host that its peer URL names, so that the others can reach it."""
     known = live_seats(survey, survey.healthy)
-    told = [
+    problems = [
         _(
             "{host} runs member {member} of {peer_urls}",
             host=one.host,
@@ -173,8 +177,8 @@ def _in_place(survey: Survey) -> CheckResult:
         return CheckResult(_("members in place"), True, _("no member list is available"), unknown=True)
     return CheckResult(
         _("members in place"),
-        not told,
-        joined("; ", told) or _("each runs where its peer URL points"),
+        not problems,
+        joined("; ", problems) or _("each runs where its peer URL points"),
     )
 
 
@@ -182,11 +186,11 @@ def _healthy(survey: Survey, expected: Expectation) -> CheckResult:
     unhealthy = [name for name in expected.hosts if not survey.node(name).healthy]
     if unhealthy:
         away = [name for name in unhealthy if not survey.node(name).accessible]
-        told = formatted(" ({})", _not_reached(away)) if away else ""
+        unreached = formatted(" ({})", _not_reached(away)) if away else ""
         return CheckResult(
             "healthy",
             False,
-            _("no linearizable read on {unhealthy}{details}", unhealthy=", ".join(unhealthy), details=told),
+            _("no linearizable read on {unhealthy}{details}", unhealthy=", ".join(unhealthy), details=unreached),
         )
     return CheckResult(
         "healthy", True, _("linearizable read succeeded on {members}", members=counted(len(expected.hosts), "member"))
@@ -249,10 +253,12 @@ def _may_have_more(survey: Survey, hashes: Hashes, name: str, others: Sequence[s
 
 def own_writes(hashes: Hashes, *, named: bool = False) -> list[str]:
     """Describe what each member may have that its quorum lacks. `named` adds key names, which no journal may get."""
-    told = []
+    descriptions = []
     for node, keys in hashes.keys.items():
         if keys.problem:
-            told.append(_("the keys of {node} could not be compared: {problem}", node=node, problem=keys.problem))
+            descriptions.append(
+                _("the keys of {node} could not be compared: {problem}", node=node, problem=keys.problem)
+            )
         elif keys.own:
             text = ngettext(
                 "{count:,} key is newer on {node} or only there",
@@ -262,10 +268,10 @@ def own_writes(hashes: Hashes, *, named: bool = False) -> list[str]:
                 node=node,
             )
             names = [*map(repr, keys.names), *["…"] * (keys.own > len(keys.names))]
-            told.append(formatted("{} ({})", text, ", ".join(names)) if named and keys.names else text)
+            descriptions.append(formatted("{} ({})", text, ", ".join(names)) if named and keys.names else text)
         elif keys.ahead:
-            told.append(_("{node} has applied more writes than the other members", node=node))
-    return told
+            descriptions.append(_("{node} has applied more writes than the other members", node=node))
+    return descriptions
 
 
 def _hash(survey: Survey, hashes: Hashes | None) -> CheckResult:
@@ -297,14 +303,14 @@ def _hash(survey: Survey, hashes: Hashes | None) -> CheckResult:
         return CheckResult(_("same content"), False, detail, unknown=True)
     values = {value for value in hashes.found.values() if value is not None}
     if not hashes.equal:
-        told = _describe_hashes(hashes)
+        description = _describe_hashes(hashes)
         cure = hash_mismatch_advice(survey, hashes)
         if not hashes.keys:
             cure = _("`fleetrecover verify` checks again; if they still differ, {advice}", advice=cure)
         return CheckResult(
             _("same content"),
             False,
-            _("the hashes at revision {revision} differ: {details}", revision=hashes.revision, details=told),
+            _("the hashes at revision {revision} differ: {details}", revision=hashes.revision, details=description),
             cure,
         )
     return CheckResult(
@@ -392,12 +398,12 @@ def _not_behind(survey: Survey, hashes: Hashes | None, expected: Expectation) ->
         )
     if proof is not None:
         return _matches_proof(survey, proof, hashes.then if hashes else None)
-    told = (
+    comparison = (
         _(", not behind the {revision} that {host} had", revision=before.revision, host=before.host)
         if before is not None
         else ""
     )
-    return CheckResult("revision", True, formatted("revision {}{}", revision, told))
+    return CheckResult("revision", True, formatted("revision {}{}", revision, comparison))
 
 
 def _matches_proof(survey: Survey, proof: Proof, then: tuple[int, int] | None) -> CheckResult:
@@ -434,11 +440,11 @@ def _returned(survey: Survey, expected: Expectation) -> CheckResult:
     name = _("no returned member")
     sides = split_brain(survey)
     if sides:
-        told = joined(_(" against "), (", ".join(side) for side in sides))
+        side_names = joined(_(" against "), (", ".join(side) for side in sides))
         return CheckResult(
-            name, False, _("SPLIT BRAIN: healthy members report different member lists: {details}", details=told)
+            name, False, _("SPLIT BRAIN: healthy members report different member lists: {details}", details=side_names)
         )
-    seated = {seat.host for seat in live_seats(survey, survey.healthy)}
+    seated = {member.host for member in live_seats(survey, survey.healthy)}
     back = [
         node.name for node in survey.nodes if node.name not in seated and node.has_member and may_start(survey, node)
     ]
@@ -528,7 +534,7 @@ def _policies(survey: Survey, expected: Expectation) -> CheckResult:
             )
         elif container.restart_policy in ("no", ""):
             none.append(host)
-    told = _describe_policies(
+    description = _describe_policies(
         {host: named_container(survey, survey.node(host)) for host in expected.hosts},
         _("there is no etcd {noun}", noun=noun_for(survey)),
     )
@@ -538,7 +544,7 @@ def _policies(survey: Survey, expected: Expectation) -> CheckResult:
             for node in map(survey.node, none)
         ]
         command = ", ".join(f"`{line}`" for line in on_hosts(survey.fleet, lines))
-        told += _(
+        description += _(
             "; as before, etcd has no restart policy on {none} and will not start after a reboot (unless something "
             "else starts it, run {command})",
             none=", ".join(none),
@@ -548,7 +554,7 @@ def _policies(survey: Survey, expected: Expectation) -> CheckResult:
     unknown = bool(away) and not wrong
     cure = _("`fleetrecover diagnose` shows why it is unreachable") if unknown else ""
     wrong += [_not_reached(away)] if away else []
-    return CheckResult(_("restart policies"), not wrong, joined("; ", wrong) or told, cure, unknown)
+    return CheckResult(_("restart policies"), not wrong, joined("; ", wrong) or description, cure, unknown)
 
 
 def _describe_policies(found: Mapping[str, Container | None], none: str) -> str:

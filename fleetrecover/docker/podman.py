@@ -61,10 +61,13 @@ def from_podman(container: Mapping[str, Any], image: Mapping[str, Any] | None = 
 def refuse_supervised(container: Mapping[str, Any]) -> None:
     """Raise Unsupported for a container that a systemd unit creates, since a replacement would conflict with the unit's."""
     words = [str(word) for word in (container.get("Config") or {}).get("CreateCommand") or ()]
-    said = [word for word in words if word.partition("=")[0] in ("--replace", *_SUPERVISED)]
-    if said:
+    supervising_flags = [word for word in words if word.partition("=")[0] in ("--replace", *_SUPERVISED)]
+    if supervising_flags:
         raise Unsupported(
-            _("a systemd unit ({details}) recreates this container at every start", details=joined(", ", said)),
+            _(
+                "a systemd unit ({details}) recreates this container at every start",
+                details=joined(", ", supervising_flags),
+            ),
             hint=_("the unit's file has the command; `fleetrecover recover` works with it as it is"),
         )
 

@@ -50,8 +50,8 @@ def flags_of(text: str, path: str) -> dict[str, str]:
     for key, value in found.items():
         if key in SECTIONS:
             flags |= _section(str(key), value, path)
-        elif (said := _text(value)) is not None:
-            flags[str(key)] = f"{said}ns" if isinstance(value, int) and _DURATION.search(str(key)) else said
+        elif (value_text := _text(value)) is not None:
+            flags[str(key)] = f"{value_text}ns" if isinstance(value, int) and _DURATION.search(str(key)) else value_text
     return flags
 
 
@@ -62,9 +62,9 @@ def _section(name: str, table: Any, path: str) -> dict[str, str]:
         raise Unsupported(_("--config-file={path}: {name} is not a mapping", path=path, name=name))
     prefix = SECTIONS[name]
     return {
-        PEER_ONLY.get(str(key), f"{prefix}{key}") if prefix else str(key): said
+        PEER_ONLY.get(str(key), f"{prefix}{key}") if prefix else str(key): value_text
         for key, value in table.items()
-        if (said := _text(value)) is not None
+        if (value_text := _text(value)) is not None
     }
 
 

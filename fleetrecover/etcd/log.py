@@ -439,12 +439,12 @@ def _stranger(mine: Log, theirs: Log) -> Fork | None:
     strange = ({member.id for member in there.members} | there.removed) - heard_of
     if not strange:
         return None
-    told = ", ".join(hex_id(member_id) for member_id in sorted(strange))
+    member_ids = ", ".join(hex_id(member_id) for member_id in sorted(strange))
     return Fork(
         theirs.commit,
         _(
             "one WAL has member {details}, but the other, with an equal or higher commit index, has no record of it",
-            details=told,
+            details=member_ids,
         ),
     )
 

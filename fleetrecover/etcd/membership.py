@@ -364,8 +364,8 @@ def _founds(change: ConfChange) -> bool:
 def removals_behind(roster: Roster, changes: Iterable[Change]) -> dict[int, int]:
     """Return the index by which each id was removed, from `roster` and the entries that its snapshot covers."""
     removals = (change for change in changes if isinstance(change, ConfChange) and change.action == "remove")
-    told = {change.member_id: change.index for change in removals if change.member_id in roster.removed}
-    return {**roster.removed_at, **told}
+    removed_at = {change.member_id: change.index for change in removals if change.member_id in roster.removed}
+    return {**roster.removed_at, **removed_at}
 
 
 def changes_behind(voters: Iterable[int], changes: Sequence[Change]) -> tuple[VoterChange, ...]:
@@ -376,16 +376,16 @@ def changes_behind(voters: Iterable[int], changes: Sequence[Change]) -> tuple[Vo
     removed member was a voter. Without one, the change is not `certain`.
     """
     roles: dict[int, str] = {}
-    told: list[tuple[ConfChange, str]] = []
+    differences: list[tuple[ConfChange, str]] = []
     for change in changes:
         if not isinstance(change, ConfChange) or change.action == "update":
             continue
         if not _founds(change):
-            told.append((change, roles.get(change.member_id, "")))
+            differences.append((change, roles.get(change.member_id, "")))
         roles[change.member_id] = change.action
     now = set(voters)
     found: list[VoterChange] = []
-    for change, before in reversed(told):
+    for change, before in reversed(differences):
         member_id = change.member_id
         if change.action in ("add", "promote") and member_id in now:
             found.append(VoterChange(change.index, member_id, joined=True))

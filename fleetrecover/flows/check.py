@@ -51,8 +51,8 @@ def check(fleet: Fleet, transport: Transport, without: str | None = None) -> Che
             _("--without {host}: there is no such host in the inventory", host=without),
             hint=_("hosts: {hosts}", hosts=names),
         )
-    survey, wish = survey_for(fleet, transport, RecoverOptions())
-    conclusion = concluded(survey, diagnose(survey, wish), transport, wish)
+    survey, options = survey_for(fleet, transport, RecoverOptions())
+    conclusion = concluded(survey, diagnose(survey, options), transport, options)
     observed = observe(fleet, transport, survey, conclusion)
     return check_all(observed, judge_without(survey, conclusion, without) if without is not None else None)
 
@@ -228,8 +228,8 @@ def _one(
     except FleetRecoverError as error:
         return ClusterRow(str(path), cluster, hosts, error.code, error=error.message)
     except Exception as error:  # a bug must not lose the other clusters' rows
-        told = _("internal error: {kind}: {error}", kind=type(error).__name__, error=error)
-        return ClusterRow(str(path), cluster, hosts, FleetRecoverError.code, error=told)
+        message = _("internal error: {kind}: {error}", kind=type(error).__name__, error=error)
+        return ClusterRow(str(path), cluster, hosts, FleetRecoverError.code, error=message)
     with lock:
         keep(report)
     return row_of(str(path), report)

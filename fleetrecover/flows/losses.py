@@ -85,8 +85,8 @@ def losses_of_undo(survey: Survey, transport: Transport, run: str) -> Losses | N
             ),
         )
         for node in survey.nodes
-        if (keep := node.keep(run)) is not None
-        for data in keep.kept or ()
+        if (run_dir := node.keep(run)) is not None
+        for data in run_dir.kept or ()
         if is_original(data) and data.revision is not None
     ]
     if not backups or not (sources := _replaced_data(survey, transport)):

@@ -106,10 +106,10 @@ class DefinitionFinder:
 
     def _left_by_a_run(self, survey: Survey) -> Source | None:
         """Return the definition from the latest run that recorded one on a node; None if none did. Raises Refused."""
-        kept = [(keep, node) for node in survey.nodes for keep in node.keeps if keep.containers]
+        kept = [(run_dir, node) for node in survey.nodes for run_dir in node.keeps if run_dir.containers]
         bad: list[str] = []
-        for keep, node in sorted(kept, key=lambda pair: pair[0].run, reverse=True):
-            path = posixpath.join(keep.path, "containers.json")
+        for run_dir, node in sorted(kept, key=lambda pair: pair[0].run, reverse=True):
+            path = posixpath.join(run_dir.path, "containers.json")
             try:
                 data = NodeReader(node.host, self.transport).read(probes.file_bytes(path, bounds.JSON))
                 found = runtime_of(self.fleet, node.host).recorded(load_json(data, path), path)
@@ -123,7 +123,7 @@ class DefinitionFinder:
                         noun=noun_for(survey),
                         node=node.name,
                         path=path,
-                        run=keep.run,
+                        run=run_dir.run,
                     )
                 )
                 return (OldMember(*found),)
@@ -195,7 +195,7 @@ def survivor_definition(survey: Survey, diagnosis: Diagnosis, finder: Definition
             _("that definition would not use the data that was found on {node}", node=node.name),
             hint=_("give the definition that etcd had there as --like FILE"),
         )
-    name = next((seat.name for seat in diagnosis.seats if seat.host == node.name), "")
+    name = next((member.name for member in diagnosis.seats if member.host == node.name), "")
     return with_flags(made[node.name][0], {"name": name}) if name else made[node.name][0]
 
 

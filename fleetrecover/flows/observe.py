@@ -155,8 +155,10 @@ def survey_for(
     return with_runs(examined(survey, transport, effective(wish, survey), memory), wish)
 
 
-def _finder(fleet: Fleet, transport: Transport, wish: RecoverOptions, events: Events | None = None) -> DefinitionFinder:
-    return DefinitionFinder(fleet, transport, events, Path(wish.like) if wish.like else None, wish.image)
+def _finder(
+    fleet: Fleet, transport: Transport, options: RecoverOptions, events: Events | None = None
+) -> DefinitionFinder:
+    return DefinitionFinder(fleet, transport, events, Path(options.like) if options.like else None, options.image)
 
 
 def with_runs(survey: Survey, wish: RecoverOptions) -> tuple[Survey, RecoverOptions]:
@@ -219,8 +221,8 @@ def effective(wish: RecoverOptions, survey: Survey) -> RecoverOptions:
     wish, run = resolved(survey, wish), find_open_run(survey)
     if run is None or not run.pinned:
         return wish
-    told = resolved(survey, RecoverOptions(frozenset(run.dead))).dead
-    remembered = told & {node.name for node in survey.nodes if not ssh_responds(node)}
+    declared = resolved(survey, RecoverOptions(frozenset(run.dead))).dead
+    remembered = declared & {node.name for node in survey.nodes if not ssh_responds(node)}
     return replace(wish, dead=wish.dead | remembered)
 
 

@@ -90,8 +90,8 @@ def concluded(saved: SavedSurvey, wish: RecoverOptions) -> tuple[Survey, Conclus
     """Return the survey and the conclusion that `diagnose` prints for it."""
     survey, wish, diagnosis = judged(saved, wish)
     hashes = saved.hashes if diagnosis.verdict is Verdict.HEALTHY else None
-    told = combine(survey, diagnosis, hashes, wish)
-    return survey, replace(told, diagnosis=advised_by(lambda: catalogue_of(saved), survey, told.diagnosis))
+    conclusion = combine(survey, diagnosis, hashes, wish)
+    return survey, replace(conclusion, diagnosis=advised_by(lambda: catalogue_of(saved), survey, conclusion.diagnosis))
 
 
 def catalogue_of(saved: SavedSurvey) -> Catalogue:
@@ -233,13 +233,13 @@ def redacted(saved: SavedSurvey) -> tuple[SavedSurvey, Mapping[str, str]]:
 
 def outline(saved: SavedSurvey) -> tuple[Any, ...]:
     """Return what redaction must preserve: the verdict, remedy, survivor, findings and plan steps."""
-    wish = RecoverOptions()
+    options = RecoverOptions()
     try:
-        survey, told = concluded(saved, wish)
-        found = tuple((each.severity.value, each.node, each.code) for each in told.diagnosis.findings)
-        choice = told.diagnosis.choice
-        head = (told.verdict.value, told.diagnosis.remedy.value, choice.survivor if choice else None, found)
-        plan = plan_of(saved, wish, run="r0", started=survey.taken_at)[2]
+        survey, conclusion = concluded(saved, options)
+        found = tuple((each.severity.value, each.node, each.code) for each in conclusion.diagnosis.findings)
+        choice = conclusion.diagnosis.choice
+        head = (conclusion.verdict.value, conclusion.diagnosis.remedy.value, choice.survivor if choice else None, found)
+        plan = plan_of(saved, options, run="r0", started=survey.taken_at)[2]
     except FleetRecoverError as error:
         return (type(error).__name__,)
     return (*head, tuple((type(step).__name__, step.node) for step in plan.steps) if plan else ())
@@ -263,7 +263,7 @@ def plan_of(
     return survey, diagnosis, plan and replace(plan, notes=(*plan.notes, EARLIER_RELEASE))
 
 
-def _options_of_version_1(survey: Survey, wish: RecoverOptions, plan: Plan | None) -> RecoverOptions:
+def _options_of_version_1(survey: Survey, options: RecoverOptions, plan: Plan | None) -> RecoverOptions:
     """Return the options that give the earlier releases' plan.
 
     They never raise the revision, they add every member of etcd 3.5 as a learner, and they reset where a
@@ -274,8 +274,8 @@ def _options_of_version_1(survey: Survey, wish: RecoverOptions, plan: Plan | Non
         and plan.revision is not None
         and plan.revision.action in (RevisionAction.RAISE, RevisionAction.RESTART)
     ):
-        wish = replace(wish, keep_revision=True)
+        options = replace(options, keep_revision=True)
     if plan is not None and any(isinstance(step, AddMember) and not step.learner for step in plan.steps):
-        wish = replace(wish, always_learners=running_version(survey) >= (3, 5))
+        options = replace(options, always_learners=running_version(survey) >= (3, 5))
     builds = plan is not None and plan.method is not None and any(isinstance(step, StartNew) for step in plan.steps)
-    return replace(wish, method=RESET) if builds and wish.method == AUTO else wish
+    return replace(options, method=RESET) if builds and options.method == AUTO else options

@@ -311,9 +311,9 @@ class RecoveryRun:
         for name, error in self.failures.items():
             away[name] = error.message
         hosts = tuple(host.name for host in self.env.fleet.hosts if host.name not in away)
-        seen, judgement = self.verify_members(survey, plan, hosts, away)
-        lost = {} if judgement.ok else _unreachable(seen, hosts)
-        outcome = self.outcome(plan, judgement, lost_a_host=bool(lost))
+        seen, verification = self.verify_members(survey, plan, hosts, away)
+        lost = {} if verification.ok else _unreachable(seen, hosts)
+        outcome = self.outcome(plan, verification, lost_a_host=bool(lost))
         verified_at = self.env.clock()
 
         # Any other run stays open on the nodes, so that the same command resumes it.
@@ -328,7 +328,7 @@ class RecoveryRun:
         # The exit code and the next command come from the conclusion of `diagnose`, so that the two never disagree.
         in_time = await_servers(seen, self.env.transport, self.env.sleep, self.env.clock)
         kubernetes = judge_kubernetes(seen, query_control_plane(seen, self.env.transport), just_recovered=in_time)
-        told = with_kubernetes(as_diagnosed(seen, self.options.dead), kubernetes)
+        conclusion = with_kubernetes(as_diagnosed(seen, self.options.dead), kubernetes)
         revisions = [each.revision for each in (proof, self.highest) if each is not None]
         return RecoveryReport(
             run=plan.run,
@@ -336,17 +336,17 @@ class RecoveryRun:
             remedy=plan.remedy,
             survivor=choice,
             revision_before=max(revisions, default=None),
-            revision_after=judgement.revision,
-            judgement=replace(judgement, checks=(*judgement.checks, *kubernetes.checks)),
+            revision_after=verification.revision,
+            judgement=replace(verification, checks=(*verification.checks, *kubernetes.checks)),
             seconds_to_writable=None if self.writable is None else round(self.writable - begun, 1),
             seconds_to_whole=round(verified_at - begun, 1),
             outcomes=tuple(self.outcomes),
             left_out=away | lost,
             failures=dict(self.failures),
-            missing=told.missing,
+            missing=conclusion.missing,
             hosts=len(seen.nodes),
-            exit_code=_exit_code_after(told) if outcome == "recovered" else 0,
-            next=self.what_remains(survey, seen, plan, told),
+            exit_code=_exit_code_after(conclusion) if outcome == "recovered" else 0,
+            next=self.what_remains(survey, seen, plan, conclusion),
             method=self.method,
             excluded=self.excluded,
             revision=plan.revision,
@@ -385,11 +385,11 @@ class RecoveryRun:
         fleet, transport, memory = self.env.fleet, self.env.transport, self.env.memory
         for attempt in range(limits.VERIFY_LOOKS):
             survey = take_survey(fleet, transport, logs=logs, memory=memory)
-            seen, judgement = verify(fleet, transport, wanted, survey, memory)
-            if judgement.ok or attempt == limits.VERIFY_LOOKS - 1:
+            seen, verification = verify(fleet, transport, wanted, survey, memory)
+            if verification.ok or attempt == limits.VERIFY_LOOKS - 1:
                 break
             self.env.sleep(limits.VERIFY_PAUSE)
-        return seen, judgement
+        return seen, verification
 
 
 # --- the result ---
@@ -427,16 +427,16 @@ def as_closed(survey: Survey, run: str) -> Survey:
     """Return a survey from just before a run was closed, updated to show the run as closed."""
 
     def closed(node: NodeFacts) -> NodeFacts:
-        keeps = tuple(replace(keep, finished=True) if keep.run == run else keep for keep in node.keeps)
-        return replace(node, keeps=keeps, containers=settle(node.containers, keeps))
+        run_dirs = tuple(replace(run_dir, finished=True) if run_dir.run == run else run_dir for run_dir in node.keeps)
+        return replace(node, keeps=run_dirs, containers=settle(node.containers, run_dirs))
 
     return replace(survey, nodes=tuple(closed(node) for node in survey.nodes))
 
 
-def _exit_code_after(told: Conclusion) -> int:
+def _exit_code_after(conclusion: Conclusion) -> int:
     """Return the exit code of a recovery that passed its check, from the diagnosis of the final survey."""
-    serves = told.verdict in (Verdict.HEALTHY, Verdict.DEGRADED)
-    return told.exit_code if serves else StoppedPartWay.code
+    serves = conclusion.verdict in (Verdict.HEALTHY, Verdict.DEGRADED)
+    return conclusion.exit_code if serves else StoppedPartWay.code
 
 
 def _with_proof(closing: Stage, proof: Proof | None) -> Stage:

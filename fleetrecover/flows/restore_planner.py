@@ -122,14 +122,14 @@ class RestorePlanner:
         survey = with_like_certificates(survey, self.means.transport, self.wanted.like)
         with unless_held(self.means, survey):
             fresh = run or new_run(survey)
-            situation = self.inputs(survey, fresh)
-            places = data_places(survey, situation.definitions)
+            inputs = self.inputs(survey, fresh)
+            places = data_places(survey, inputs.definitions)
             if places != self.places and any(place != (DEFAULT_DATA, "") for place in places.values()):
                 self.places = places  # The survey read the default data directory, which these definitions do not use.
                 return self.look(run, token)
-            made = {name: definition for name, (definition, __) in situation.definitions.items()}
+            made = {name: definition for name, (definition, __) in inputs.definitions.items()}
             survey = with_definitions(survey, self.means.transport, made, self.wanted.like) if made else survey
-            return survey, self.plan(survey, situation, fresh, token)
+            return survey, self.plan(survey, inputs, fresh, token)
 
     def inputs(self, survey: Survey, run: str) -> RestoreInputs:
         """Gather everything that the plan needs except the restore tools. Raises Refused, Undetermined."""
@@ -137,12 +137,12 @@ class RestorePlanner:
         mine = under_way if under_way is not None and under_way.kind == KIND else None
         states = self.states(survey, mine.run) if mine else {}
         refuse_living_dead(survey, RecoverOptions(self.wanted.dead))
-        told = self.wanted.dead | self.remembered(survey, states, mine.dead if mine else ())
-        dead = resolved(survey, RecoverOptions(told)).dead
+        declared = self.wanted.dead | self.remembered(survey, states, mine.dead if mine else ())
+        dead = resolved(survey, RecoverOptions(declared)).dead
         note = next((state.note for state in states.values() if state.note), None)
         chosen = self.choose(survey, note, states, mine.run if mine else run)
         diagnosis = diagnose(survey, RecoverOptions(dead))
-        situation = RestoreInputs(
+        inputs = RestoreInputs(
             chosen=chosen,
             dead=dead,
             states=states,
@@ -156,8 +156,8 @@ class RestorePlanner:
             journaled_revision=journaled_revision(survey.fleet.cluster, mine.run if mine else run),
             like_file=str(self.wanted.like) if self.wanted.like else None,
         )
-        check_accounted(survey, situation)
-        return replace(situation, definitions=self.new_definitions(survey, diagnosis.seats, dead))
+        check_accounted(survey, inputs)
+        return replace(inputs, definitions=self.new_definitions(survey, diagnosis.seats, dead))
 
     def plan(self, survey: Survey, situation: RestoreInputs, run: str, token: str) -> RestorePlan:
         """Make the restore plan for a survey. Raises Refused, Undetermined."""
@@ -273,8 +273,8 @@ class RestorePlanner:
 
     def from_stores(self, survey: Survey, note: Mapping[str, Any] | None, directory: Path) -> tuple[str, Obtained]:
         """Fetch the snapshot from a host, the bucket or this machine. Return its name and its file."""
-        means, wanted = self.means, self.wanted
-        finder = SnapshotFinder(means.fleet, means.transport, means.events, means.progress, wanted.local, survey)
+        env, wanted = self.means, self.wanted
+        finder = SnapshotFinder(env.fleet, env.transport, env.events, env.progress, wanted.local, survey)
         return finder.fetch(wanted.snapshot, directory, note)
 
     def at_moment(self, survey: Survey, file: Obtained, note: Mapping[str, Any] | None) -> Obtained:
@@ -283,8 +283,8 @@ class RestorePlanner:
         moment = Moment(int(note["revision"])) if note is not None and self.wanted.at.time else self.wanted.at
         with history_reader(survey, self.means.transport, self.means.events, self.means.progress) as reader:
             rewound, history = reader.rewind(file, moment)
-            told = history.dated(rewound.content.revision)
-            self.means.events.note(_("restoring {moment}, from {source}", moment=told, source=history.source))
+            dated = history.dated(rewound.content.revision)
+            self.means.events.note(_("restoring {moment}, from {source}", moment=dated, source=history.source))
         return rewound
 
     def neighbours(self, survey: Survey) -> dict[str, tuple[str, ...]]:
@@ -387,8 +387,8 @@ class RestorePlanner:
         if not targets or any(own_of(survey.fleet, node) is not None for node in survey.nodes):
             return {}
         if self.finder is None:
-            means, wanted = self.means, self.wanted
-            self.finder = DefinitionFinder(means.fleet, means.transport, means.events, wanted.like, wanted.image)
+            env, wanted = self.means, self.wanted
+            self.finder = DefinitionFinder(env.fleet, env.transport, env.events, wanted.like, wanted.image)
         return self.finder.definitions(survey, seats, targets, lambda: self.attachments(survey))
 
     def attachments(self, survey: Survey) -> Attachments:

@@ -128,19 +128,19 @@ class RestoreRun:
         self.apply(driver, plan, held)
         self.means.events.note(_("verifying the cluster"))
         trial = self.trial(survey, plan)
-        seen, judgement = self.verify(plan, trial)
+        seen, verification = self.verify(plan, trial)
         whole = self.means.clock()
-        if judgement.ok and not self.failures and plan.closing is not None:
+        if verification.ok and not self.failures and plan.closing is not None:
             self.failures.update(driver.close(plan.closing))
-        closed = judgement.ok and not self.failures
+        closed = verification.ok and not self.failures
         writable = driver.moments.get("writable")
         in_time = await_servers(seen, self.means.transport, self.means.sleep, self.means.clock)
         return RestoreReport(
             run=plan.run,
-            outcome="restored" if closed else "partial" if judgement.ok else "check-failed",
+            outcome="restored" if closed else "partial" if verification.ok else "check-failed",
             plan=plan,
             trial=trial,
-            judgement=judgement,
+            judgement=verification,
             seconds_to_writable=None if writable is None else round(writable - begun, 1),
             seconds_to_whole=round(whole - begun, 1),
             outcomes=tuple(self.outcomes),
@@ -197,8 +197,8 @@ class RestoreRun:
             return expectation(seen, tuple(plan.targets), dict(plan.left_out), trial)
 
         for attempt in range(limits.VERIFY_LOOKS):
-            seen, judgement = verify(self.means.fleet, self.means.transport, wanted)
-            if judgement.ok or attempt == limits.VERIFY_LOOKS - 1:
-                return seen, judgement
+            seen, verification = verify(self.means.fleet, self.means.transport, wanted)
+            if verification.ok or attempt == limits.VERIFY_LOOKS - 1:
+                return seen, verification
             self.means.sleep(limits.VERIFY_PAUSE)
         raise AssertionError("unreachable")

@@ -400,22 +400,24 @@ def _last_words(survey: Survey, node: NodeFacts, transport: Transport) -> str:
 # --- the pair ---
 
 
-def _paired(survey: Survey, files: _MemberFiles, node: NodeFacts, wish: RecoverOptions, memory: ReadCache) -> NodeFacts:
+def _paired(
+    survey: Survey, files: _MemberFiles, node: NodeFacts, options: RecoverOptions, memory: ReadCache
+) -> NodeFacts:
     """Return the facts of a damaged or unverified member. With a pair, its log and database are those of the pair."""
     assert node.check is not None
     # A recovery surveys three times. The stamps are empty for files that were just written.
     others = ((each.db and each.db.consistent_index, each.database_doubt) for each in survey.nodes)
-    key = (node.name, files.stamps, wish.base, *others)
+    key = (node.name, files.stamps, options.base, *others)
     if not files.stamps or key not in memory.paired or _base_changed(survey, memory.paired[key][0]):
-        memory.paired[key] = _search(survey, files, node, wish)
+        memory.paired[key] = _search(survey, files, node, options)
     found, rejected = memory.paired[key]
     check = replace(node.check, rejected=rejected)
-    if found is None or not (node.damage or _is_better(found, survey, node, wish)):
+    if found is None or not (node.damage or _is_better(found, survey, node, options)):
         return replace(node, check=check)
     if found.last_record_torn and node.log is None:
         damage = _with_database(_("last WAL record fails its checksum"), _reason(node.db_problem))
         check = replace(check, damage=damage)
-    if found.pair.lossy and not wish.accept_damage:
+    if found.pair.lossy and not options.accept_damage:
         extent = _("the number of affected keys is unknown")
         if found.lost:
             extent += _(" (the WAL names {count:,} of them)", count=len(found.lost))
@@ -426,14 +428,14 @@ def _paired(survey: Survey, files: _MemberFiles, node: NodeFacts, wish: RecoverO
     )
 
 
-def _is_better(found: Salvaged, survey: Survey, node: NodeFacts, wish: RecoverOptions) -> bool:
+def _is_better(found: Salvaged, survey: Survey, node: NodeFacts, options: RecoverOptions) -> bool:
     """Return whether a replay can take the place of an unverified database. Only a reseed can use it."""
     run = find_open_run(survey)
-    method = run.method if run is not None and run.pinned else wish.method
-    if found.pair.doubts or method not in (AUTO, RESEED) or wish.work_dir is not None:
+    method = run.method if run is not None and run.pinned else options.method
+    if found.pair.doubts or method not in (AUTO, RESEED) or options.work_dir is not None:
         return False
     nodes = tuple(replace(each, pair=found.pair) if each is node else each for each in survey.nodes)
-    return isinstance(specify_reseed(replace(survey, nodes=nodes), wish, node.name), ReseedSpec)
+    return isinstance(specify_reseed(replace(survey, nodes=nodes), options, node.name), ReseedSpec)
 
 
 def _base_changed(survey: Survey, found: Salvaged | None) -> bool:
@@ -450,7 +452,7 @@ def _named(lost: LostKey) -> tuple[str, str]:
 
 
 def _search(
-    survey: Survey, files: _MemberFiles, node: NodeFacts, wish: RecoverOptions
+    survey: Survey, files: _MemberFiles, node: NodeFacts, options: RecoverOptions
 ) -> tuple[Salvaged | None, tuple[str, ...]]:
     """Return a member's best pair, and the reason against each database from elsewhere that does not fit."""
     reasons: dict[str, str] = {}
@@ -459,7 +461,7 @@ def _search(
         if base.kind in (BaseKind.MEMBER, BaseKind.SNAPSHOT) or (base.kind is BaseKind.OWN and node.db is not None):
             reasons[base.label] = reason
 
-    with closing(_bases(survey, node, files.transport, wish, rejected)) as others:
+    with closing(_bases(survey, node, files.transport, options, rejected)) as others:
         try:
             found = best_pair(files.log_files, _doubted(files.database(BaseKind.OWN), node), others, rejected)
         except FormatError as error:
@@ -475,14 +477,18 @@ def _doubted(database: Database | None, node: NodeFacts) -> Database | None:
 
 
 def _bases(
-    survey: Survey, node: NodeFacts, transport: Transport, wish: RecoverOptions, rejected: Callable[[Base, str], None]
+    survey: Survey,
+    node: NodeFacts,
+    transport: Transport,
+    options: RecoverOptions,
+    rejected: Callable[[Base, str], None],
 ) -> Generator[Database, None, None]:
     """Yield the databases from elsewhere, one at a time: the file of `--base`, other members', then the hosts' snapshots."""
     members = [each for each in survey.nodes if each is not node and each.accessible and each.db and not each.pair]
     # One unverified database is no better than another.
     members = [each for each in members if not (each.database_doubt and node.database_doubt and not node.damage)]
     members.sort(key=lambda each: each.db.consistent_index if each.db else 0, reverse=True)
-    named = [Base(BaseKind.SNAPSHOT, path=wish.base)] if wish.base is not None else []
+    named = [Base(BaseKind.SNAPSHOT, path=options.base)] if options.base is not None else []
     for base in chain(named, (Base(BaseKind.MEMBER, each.name) for each in members), _snapshots(survey, transport)):
         try:
             with _opened(survey, transport, base) as database:

@@ -111,19 +111,19 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
         chosen, _ = ready(seen.plan[1], self.task, self.host)
         # Block the units first and on their own: only a later survey is sure to see stable containers.
         chosen = tuple(step for step in chosen if isinstance(step, s.HoldUnit)) or chosen
-        means = self.means
-        applier = Driver(
+        env = self.means
+        driver = Driver(
             seen.survey,
-            means.transport,
+            env.transport,
             grip.token,
             grip.journal,
-            means.events,
-            means.sleep,
-            means.clock,
+            env.events,
+            env.sleep,
+            env.clock,
             handlers=RECOVER,
-            memory=means.memory,
+            memory=env.memory,
         )
-        return tuple(applier.step(step) for step in chosen)
+        return tuple(driver.step(step) for step in chosen)
 
     def ended(self, result: tuple[StepResult, ...]) -> Mapping[str, Any]:
         return {"outcome": "stopped" if any(outcome.error for outcome in result) else _("step done")}

@@ -61,7 +61,7 @@ class _Means:
 
 def candidates(survey: Survey, diagnosis: Diagnosis) -> list[NodeFacts]:
     """Return the nodes that could be the survivor: those with a voter's intact WAL and a known etcd definition."""
-    voters = {seat.id for seat in diagnosis.voters}
+    voters = {member.id for member in diagnosis.voters}
     out = {aside.host for aside in diagnosis.choice.aside} if diagnosis.choice else set()
     return [
         node
@@ -97,54 +97,54 @@ def try_all(
         hold_nodes(_Means(survey.fleet, transport, events, sleep), chosen, run) as held,
         recorded(cluster, run, "diagnose --trial", begun) as journal,
     ):
-        applier = Driver(survey, transport, held.token, journal, events, sleep, handlers=RECOVER)
+        driver = Driver(survey, transport, held.token, journal, events, sleep, handlers=RECOVER)
 
         def one(host: Host) -> Trial:
             node = survey.node(host.name)
-            return _try(applier, node, run_paths(node, run))
+            return _try(driver, node, run_paths(node, run))
 
         found = fan_out([node.host for node in chosen], one)
         journal.write("end", outcome="tried")
     return [t if isinstance(t, Trial) else Trial(name, 0.0, error=t.message) for name, t in found.items()]
 
 
-def _try(applier: Driver, node: NodeFacts, paths: RunPaths) -> Trial:
+def _try(driver: Driver, node: NodeFacts, paths: RunPaths) -> Trial:
     begun = time.monotonic()
     data = node.data.real if node.data else DEFAULT_DATA
     step = s.Step(node.name, paths, data)
-    cleanup = applier.rt(node.name).remove_trials(paths.keep_root)
+    cleanup = driver.rt(node.name).remove_trials(paths.keep_root)
     try:
-        applier.act(step, cleanup)
+        driver.act(step, cleanup)
         try:
-            answered = _boot(applier, node, step)
+            answered = _boot(driver, node, step)
         finally:
-            applier.act(step, cleanup)
+            driver.act(step, cleanup)
     except (FleetRecoverError, RemoteError) as error:
         return Trial(node.name, round(time.monotonic() - begun, 1), error=error.message)
     return Trial(node.name, round(time.monotonic() - begun, 1), *answered)
 
 
-def _boot(applier: Driver, node: NodeFacts, step: s.Step) -> tuple[int, int, int, int]:
+def _boot(driver: Driver, node: NodeFacts, step: s.Step) -> tuple[int, int, int, int]:
     """Copy the data, advance its commit index, boot it, and return (revision, keys, hash, compact revision)."""
-    own = own_of(applier.survey.fleet, node)
+    own = own_of(driver.survey.fleet, node)
     if own is None or own.spec is None or node.log is None or node.data is None:
         raise Refused(_("{node}: cannot work out how its etcd is started", node=node.name))
     member = node.log_path or posixpath.join(node.data.real, "member")
-    size = max([node.data.size, *(keep.bytes for keep in node.keeps)])
-    applier.act(step, copy_for_trial(step.paths, member, step.data, need=size, wal=node.log_wal))
-    listing = applier.read(node.name, probes.member_files(step.paths.at("partial") + "/member"))
-    log = read_remote_log(applier.reader(node.name), listing)
+    size = max([node.data.size, *(run_dir.bytes for run_dir in node.keeps)])
+    driver.act(step, copy_for_trial(step.paths, member, step.data, need=size, wal=node.log_wal))
+    listing = driver.read(node.name, probes.member_files(step.paths.at("partial") + "/member"))
+    log = read_remote_log(driver.reader(node.name), listing)
     append = raise_commit(log)
     if append is not None:
-        applier.act(step, actions.append_to_wal(step.paths, append))
-    name = step.paths.quarantine_name(own_name(applier.survey, node))
-    rt, copy = applier.rt(node.name), step.paths.at("partial")
+        driver.act(step, actions.append_to_wal(step.paths, append))
+    name = step.paths.quarantine_name(own_name(driver.survey, node))
+    rt, copy = driver.rt(node.name), step.paths.at("partial")
     wal = posixpath.join(copy, "member", "wal") if step.paths.wal else None
     spec = rt.quarantined(own.spec, name=name, data=copy, wal=wal, run=step.paths.run)
     rt.check_quarantine(spec)
-    launch_isolated(applier, step, name, spec)
+    launch_isolated(driver, step, name, spec)
     revision = node.db.revision if node.db is not None else 0
-    quarantine = s.Quarantine(step.node, step.paths, step.data, spec, name, log.node_id, revision)
-    proof = await_proof(applier, quarantine)
-    keys = applier.read(node.name, isolated_ctl(applier, node.name, name).key_count())
+    isolated = s.Quarantine(step.node, step.paths, step.data, spec, name, log.node_id, revision)
+    proof = await_proof(driver, isolated)
+    keys = driver.read(node.name, isolated_ctl(driver, node.name, name).key_count())
     return proof.revision, keys, proof.hash, proof.compact_revision

@@ -124,10 +124,10 @@ def undelete(means: UndeleteEnvironment, options: UndeleteOptions) -> UndeleteRe
         return carry_out(_Undelete(means, options, survey, history, selection, controllers), means)
 
 
-def _survey(means: UndeleteEnvironment) -> Survey:
-    survey = take_survey(means.fleet, means.transport, logs=False)
+def _survey(env: UndeleteEnvironment) -> Survey:
+    survey = take_survey(env.fleet, env.transport, logs=False)
     refuse_without_rights(survey.nodes)
-    with unless_held(means, survey):
+    with unless_held(env, survey):
         if not survey.healthy or len({each.cluster_id for each in survey.serving}) > 1 or find_open_run(survey):
             raise Refused(
                 _("undelete needs one available cluster without an unfinished run; nothing was changed"),
@@ -141,23 +141,23 @@ def _survey(means: UndeleteEnvironment) -> Survey:
     return survey
 
 
-def _open_history(means: UndeleteEnvironment, reader: HistoryReader, options: UndeleteOptions) -> OpenHistory:
+def _open_history(env: UndeleteEnvironment, reader: HistoryReader, options: UndeleteOptions) -> OpenHistory:
     if options.snapshot:
-        return _open_snapshot(means, reader, options.snapshot)
+        return _open_snapshot(env, reader, options.snapshot)
     prefix, registry = options.wanted.prefix, REGISTRY.encode()
     if prefix is not None and not prefix.startswith(registry) and not registry.startswith(prefix):
         return reader.widest(options.at)
     return reader.complete(options.at)  # an object's dependency can have been deleted before the last compaction
 
 
-def _open_snapshot(means: UndeleteEnvironment, reader: HistoryReader, name: str) -> OpenHistory:
+def _open_snapshot(env: UndeleteEnvironment, reader: HistoryReader, name: str) -> OpenHistory:
     with scratch() as directory:
-        finder = SnapshotFinder(means.fleet, means.transport, means.events, means.progress)
+        finder = SnapshotFinder(env.fleet, env.transport, env.events, env.progress)
         return reader.alone(finder.fetch(name, directory)[1])
 
 
 def _snapshot_hint(
-    means: UndeleteEnvironment,
+    env: UndeleteEnvironment,
     reader: HistoryReader,
     names: Sequence[str],
     options: UndeleteOptions,
@@ -166,11 +166,11 @@ def _snapshot_hint(
     """Return the command for the newest of these snapshots that has the lost objects. This ends the open history."""
     unreadable = []
     for name in reversed(names):
-        means.events.note(_("looking for the objects in snapshot {name}", name=name))
+        env.events.note(_("looking for the objects in snapshot {name}", name=name))
         try:
-            snapshot = _open_snapshot(means, reader, name)
+            snapshot = _open_snapshot(env, reader, name)
         except (InputError, Refused) as error:
-            means.events.note(error.problem)
+            env.events.note(error.problem)
             unreadable.append(name)
             continue
         if has_lost_keys(snapshot.keys, options, member):
@@ -264,11 +264,11 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
 
     def work(self, seen: Observation[UndeletePlan], grip: RunHandle) -> UndeleteReport:
         command = str(self.options.command(seen.plan.revision))
-        survey, plan, means = seen.survey, seen.plan, self.means
+        survey, plan, env = seen.survey, seen.plan, self.means
         report = replace(self.report(plan, "undeleted"), run=seen.run)
-        driver = Driver(survey, means.transport, grip.token, grip.journal, means.events, means.sleep)
-        member = RunningMember(survey, means.transport, survey.healthy[0])
-        witness = RunningMember(survey, means.transport, survey.healthy[-1])
+        driver = Driver(survey, env.transport, grip.token, grip.journal, env.events, env.sleep)
+        member = RunningMember(survey, env.transport, survey.healthy[0])
+        witness = RunningMember(survey, env.transport, survey.healthy[-1])
 
         begun = time.monotonic()
         with paused(driver, seen.run, report.pauses, command) as check_pause:
@@ -277,8 +277,8 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
         if report.pauses and self.await_leader(witness):
             report = replace(report, pause_seconds=round(time.monotonic() - begun, 1))
         if report.pauses or report.unpaused:
-            means.events.note(_("checking what the controllers do with the objects"))
-            means.sleep(limits.CONTROLLERS_SETTLE)
+            env.events.note(_("checking what the controllers do with the objects"))
+            env.sleep(limits.CONTROLLERS_SETTLE)
 
         written = writer.created | writer.replaced.keys()
         report = replace(report, overtaken=len(plan.writes) - len(written), replaced=writer.replaced)

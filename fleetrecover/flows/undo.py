@@ -146,7 +146,7 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
 def _run_meant(survey: Survey, wanted: str) -> str:
     """Resolve a run id. Raises InputError, or Undetermined if the run may be on an inaccessible node."""
     away = [node.name for node in survey.nodes if not node.accessible]
-    known = any(keep.run.startswith(wanted) for node in survey.nodes for keep in node.keeps)
+    known = any(run_dir.run.startswith(wanted) for node in survey.nodes for run_dir in node.keeps)
     try:
         return find_run(survey, wanted)
     except InputError as error:
@@ -162,15 +162,15 @@ def _run_meant(survey: Survey, wanted: str) -> str:
         ) from error
 
 
-def _plan(means: UndoEnvironment, survey: Survey, run: str) -> u.UndoPlan:
+def _plan(env: UndoEnvironment, survey: Survey, run: str) -> u.UndoPlan:
     """Plan the undo. For a restore, first read its progress from the nodes."""
     nodes = {node.name: node for node in survey.nodes if node.accessible and node.keep(run) is not None}
     states: dict[str, RestoreState] = {}
-    if any((keep := node.keep(run)) and keep.pin and keep.pin.kind == RESTORE for node in nodes.values()):
+    if any((run_dir := node.keep(run)) and run_dir.pin and run_dir.pin.kind == RESTORE for node in nodes.values()):
 
         def one(host: Host) -> RestoreState:
             probe = restore_state(run_paths(nodes[host.name], run))
-            return NodeReader(host, means.transport).read(probe)
+            return NodeReader(host, env.transport).read(probe)
 
         for name, found in look_at([node.host for node in nodes.values()], one).items():
             if isinstance(found, RemoteError):
@@ -251,7 +251,7 @@ def _nothing_left(survey: Survey, plan: u.UndoPlan) -> UndoReport:
 
 
 def _judge_undo(
-    means: UndoEnvironment, plan: u.UndoPlan, worker: Driver, failed: dict[str, FleetRecoverError]
+    env: UndoEnvironment, plan: u.UndoPlan, worker: Driver, failed: dict[str, FleetRecoverError]
 ) -> UndoReport:
     away = dict(plan.away) | {name: error.message for name, error in failed.items()}
     if away:
@@ -263,7 +263,7 @@ def _judge_undo(
                 hosts=by_host(away),
             ),
         ).after({name: Unreachable(name, why) for name, why in plan.away.items()} | failed)
-    wrong = u.remains(take_survey(means.fleet, means.transport, logs=False), plan.run, plan.held_back)
+    wrong = u.remains(take_survey(env.fleet, env.transport, logs=False), plan.run, plan.held_back)
     if wrong:
         raise CheckFailed(
             _(
@@ -272,12 +272,12 @@ def _judge_undo(
             ),
             hint=_("see `fleetrecover survey`"),
         )
-    told = tuple(
+    not_started = tuple(
         _("{node}: {name} is not started: {reason}", node=node, name=name, reason=why)
         for (node, name), why in plan.held_back.items()
     )
-    told += plan.losses
-    return UndoReport(plan.run, "undone", plan.nodes, 0, plan.written_since, tuple(worker.outcomes), told)
+    not_started += plan.losses
+    return UndoReport(plan.run, "undone", plan.nodes, 0, plan.written_since, tuple(worker.outcomes), not_started)
 
 
 def clean(means: UndoEnvironment, wanted: str, accepted: AcceptedLoss | None = None) -> UndoReport:
@@ -330,15 +330,15 @@ class _Clean(Flow[CleanPlan, UndoReport]):
         return {"outcome": result.outcome, "bytes": result.bytes}
 
 
-def _look_to_clean(means: UndoEnvironment, wanted: str, accepted: AcceptedLoss) -> tuple[Survey, str, CleanPlan]:
+def _look_to_clean(env: UndoEnvironment, wanted: str, accepted: AcceptedLoss) -> tuple[Survey, str, CleanPlan]:
     """Survey the cluster and the run's backups. Raises Refused if they may still be needed."""
-    survey, judgement = verify(means.fleet, means.transport, None, take_survey(means.fleet, means.transport))
+    survey, verification = verify(env.fleet, env.transport, None, take_survey(env.fleet, env.transport))
     refuse_without_rights(survey.nodes, _("nothing was removed"))
-    with unless_held(means, survey):
+    with unless_held(env, survey):
         run = _run_meant(survey, wanted)
         plan = make_clean(survey, run)
-        if not judgement.ok:
-            bad, __ = describe_failed(judgement.checks)
+        if not verification.ok:
+            bad, __ = describe_failed(verification.checks)
             raise Refused(
                 _(
                     "the cluster is not healthy, so the backups may still be needed; nothing was removed ({bad})",
@@ -346,12 +346,12 @@ def _look_to_clean(means: UndoEnvironment, wanted: str, accepted: AcceptedLoss) 
                 ),
                 hint=_("see `fleetrecover verify`"),
             )
-        survey = look_at_kept(survey, means.transport, run)
+        survey = look_at_kept(survey, env.transport, run)
         check_kept(survey, run, accepted)
         return survey, run, plan
 
 
-def _worker(means: UndoEnvironment, survey: Survey, token: str, journal: Journal) -> Driver:
-    driver = Driver(survey, means.transport, token, journal, means.events, means.sleep, means.clock, handlers=UNDO)
+def _worker(env: UndoEnvironment, survey: Survey, token: str, journal: Journal) -> Driver:
+    driver = Driver(survey, env.transport, token, journal, env.events, env.sleep, env.clock, handlers=UNDO)
     driver.undoable = False
     return driver

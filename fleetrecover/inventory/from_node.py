@@ -140,8 +140,8 @@ def _members(node: NodeFacts) -> tuple[list[tuple[str, str]], str]:
         return _addresses(kept), "the WAL"
     for container in node.containers:
         if container.config is not None and container.config.initial_cluster:
-            told = [(name, list(urls)) for name, urls in container.config.initial_cluster.items()]
-            return _addresses(told), _("the container's --initial-cluster, which may be out of date")
+            configured = [(name, list(urls)) for name, urls in container.config.initial_cluster.items()]
+            return _addresses(configured), _("the container's --initial-cluster, which may be out of date")
     if any(is_rancher(container.spec) for container in node.containers):
         return [("default", "localhost")], _("Rancher's container, whose etcd has no peers")
     return [], ""

@@ -142,12 +142,12 @@ def from_rke(data: Table, source: Path, cluster: str | None) -> Draft:
         _refuse_tables(node, source, _("node number {number}", number=number))
         roles = _roles(node.get("role"), source, number)
         notes += [
-            formatted("{}: {}", who, told)
-            for told in unknown_words(map(str, node), _spelt(NODE), _("not an RKE node key"))
+            formatted("{}: {}", who, gateway_notes)
+            for gateway_notes in unknown_words(map(str, node), _spelt(NODE), _("not an RKE node key"))
         ]
         notes += [
-            _("{user}: the role {details}", user=who, details=told)
-            for told in unknown_words(roles, ROLES, _("not an RKE role"))
+            _("{user}: the role {details}", user=who, details=gateway_notes)
+            for gateway_notes in unknown_words(roles, ROLES, _("not an RKE role"))
         ]
         if "etcd" in roles:
             rows.append(_row(node, source, taken, agent or _yes(get(node, "ssh_agent_auth"))))
@@ -163,10 +163,10 @@ def from_rke(data: Table, source: Path, cluster: str | None) -> Draft:
     if agent or any(_yes(get(node, "ssh_agent_auth")) for node in data["nodes"]):
         notes.append(_("ssh_agent_auth: keys come from the ssh agent, so no key file is set"))
     ssh: dict[str, Any] = {"key": shared_key} if shared_key else {}
-    gateway, told = _gateway(get(data, "bastion_host"), source)
+    gateway, gateway_notes = _gateway(get(data, "bastion_host"), source)
     name, changed = cluster_name(cluster or text_of(get(data, "cluster_name")), "local")
     s3, about_s3 = _s3(data)
-    return Draft(name, tuple(rows), ssh=ssh | gateway, notes=(*notes, *told, *changed, *about_s3), s3=s3)
+    return Draft(name, tuple(rows), ssh=ssh | gateway, notes=(*notes, *gateway_notes, *changed, *about_s3), s3=s3)
 
 
 def _s3(data: Table) -> tuple[dict[str, str], list[str]]:
@@ -200,8 +200,10 @@ def _spelt(words: Sequence[str]) -> list[str]:
 
 def _hint(node: Any) -> str:
     """Suggest the key that may be a misspelling of the node's address."""
-    told = unknown_words(map(str, node), _spelt(NODE), _("not an RKE node key")) if isinstance(node, Mapping) else []
-    return joined("; ", told)
+    misspelt = (
+        unknown_words(map(str, node), _spelt(NODE), _("not an RKE node key")) if isinstance(node, Mapping) else []
+    )
+    return joined("; ", misspelt)
 
 
 def _row(node: Table, source: Path, taken: set[str], agent: bool) -> HostRow:

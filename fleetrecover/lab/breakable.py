@@ -134,12 +134,12 @@ class Breakable(Hosts):
 
 def _shape(argv: Sequence[str]) -> None:
     done = run(argv, check=False)
-    said = done.stderr.decode("utf-8", "replace").strip()
+    stderr = done.stderr.decode("utf-8", "replace").strip()
     if b"qdisc kind is unknown" in done.stderr:
         raise Refused(
             _("this machine's kernel has no netem"), hint=_("load the module sch_netem, or use `cut` and `reconnect`")
         )
     if done.returncode != 0:
         raise InputError(
-            _("tc rejected the netem settings: {details}", details=said), hint=_("example: delay 80ms 20ms loss 5%")
+            _("tc rejected the netem settings: {details}", details=stderr), hint=_("example: delay 80ms 20ms loss 5%")
         )

@@ -57,9 +57,11 @@ class DrillResult:
     @property
     def rows(self) -> tuple[tuple[str, str], ...]:
         """The rows of the result table."""
-        judgement = self.report.judgement
+        verification = self.report.judgement
         same = (
-            next((check.detail for check in judgement.checks if check.name == "same content"), "") if judgement else ""
+            next((check.detail for check in verification.checks if check.name == "same content"), "")
+            if verification
+            else ""
         )
         return (
             (
@@ -74,7 +76,7 @@ class DrillResult:
             (_("keys acknowledged before"), f"{self.acknowledged:,}"),
             (_("keys found after"), _("{found:,} on every member", found=self.found)),
             (_("keys missing"), f"{self.acknowledged - self.found:,}"),
-            (_("members"), ", ".join(judgement.members) if judgement else ""),
+            (_("members"), ", ".join(verification.members) if verification else ""),
             (_("content"), same),
             (_("accepts new writes"), _("yes") if self.new_writes else _("no")),
             (_("seconds until writable"), f"{self.report.seconds_to_writable}"),

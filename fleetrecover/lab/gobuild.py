@@ -83,8 +83,8 @@ def find_go(version: str) -> str:
     if go is None:
         raise NoGo(_("etcd {version} is built from source, but Go is not installed", version=version), hint=hint)
     asked = _run([go, "version"], folder, 120.0)
-    said = asked.stdout.decode("utf-8", "replace").strip()
-    found = re.search(r"\bgo(\d+(?:\.\d+)*)", said)
+    output = asked.stdout.decode("utf-8", "replace").strip()
+    found = re.search(r"\bgo(\d+(?:\.\d+)*)", output)
     if asked.returncode != 0 or not found:
         raise NoGo(
             _("the installed Go cannot build etcd {version}: {output}", version=version, output=_last_words(asked)),
@@ -129,5 +129,5 @@ def _run(argv: list[str], folder: Path, seconds: float) -> subprocess.CompletedP
 
 def _last_words(done: subprocess.CompletedProcess[bytes]) -> str:
     """Return the end of a program's output. Go's first lines only list downloads."""
-    said = (done.stderr or done.stdout).decode("utf-8", "replace").strip().splitlines()
-    return joined("; ", said[-3:]) or _("exit code {exit_code}", exit_code=done.returncode)
+    lines = (done.stderr or done.stdout).decode("utf-8", "replace").strip().splitlines()
+    return joined("; ", lines[-3:]) or _("exit code {exit_code}", exit_code=done.returncode)

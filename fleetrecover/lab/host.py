@@ -171,8 +171,8 @@ def sshd_extras(root: Path) -> list[str]:
     option = "PerSourcePenalties no"
     sshd = system.find_tool("sshd") or "/usr/sbin/sshd"
     there = [] if root == Path("/") else ["chroot", str(root)]
-    said = run([*there, sshd, "-T", "-f", "/dev/null", "-o", option.replace(" ", "=")], check=False).stderr
-    return [] if b"Bad configuration option" in said or b"Unsupported" in said else [option]
+    result = run([*there, sshd, "-T", "-f", "/dev/null", "-o", option.replace(" ", "=")], check=False).stderr
+    return [] if b"Bad configuration option" in result or b"Unsupported" in result else [option]
 
 
 def _write_homes(identity: HostIdentity, disk: Path) -> None:

@@ -208,8 +208,8 @@ def adopt(directory: Path) -> str:
             _("{directory} has no {missing}", directory=directory, missing=programs),
             hint=_("--etcd-binaries needs a directory with etcd and etcdctl"),
         )
-    said = run([str(directory.absolute() / "etcd"), "--version"], check=False).stdout.decode("utf-8", "replace")
-    version = re.search(r"^etcd Version: (\d+\.\d+\.\d+)", said, re.MULTILINE)
+    output = run([str(directory.absolute() / "etcd"), "--version"], check=False).stdout.decode("utf-8", "replace")
+    version = re.search(r"^etcd Version: (\d+\.\d+\.\d+)", output, re.MULTILINE)
     if not version:
         raise InputError(
             _("{directory} did not report its version", directory=directory / "etcd"), hint=_("try `etcd --version`")

@@ -74,8 +74,8 @@ class SystemdHost:
 
     def state(self, lab: HostAccess, name: str) -> str:
         """Whether the unit is active, in the words of a container."""
-        said = lab.exec(name, ["systemctl", "is-active", "etcd.service"]).stdout.decode().strip()
-        return {"active": "running", "activating": "starting"}.get(said, said)
+        active_state = lab.exec(name, ["systemctl", "is-active", "etcd.service"]).stdout.decode().strip()
+        return {"active": "running", "activating": "starting"}.get(active_state, active_state)
 
     def etcdctl(self, words: Sequence[str]) -> list[str]:
         """As Kubespray's documentation has it."""

@@ -134,13 +134,13 @@ def run(
     except subprocess.TimeoutExpired as expired:
         raise LabError(_("`{argv}` timed out after {seconds:g} s", argv=" ".join(argv), seconds=timeout)) from expired
     if check and done.returncode != 0:
-        said = (done.stderr or done.stdout).decode("utf-8", "replace").strip()
+        output = (done.stderr or done.stdout).decode("utf-8", "replace").strip()
         raise LabError(
             _(
                 "`{argv}` failed with exit code {returncode}: {details}",
                 argv=" ".join(argv),
                 returncode=done.returncode,
-                details=said,
+                details=output,
             )
         )
     return done

@@ -28,7 +28,7 @@ def tabled(columns: Sequence[Any], rows: Sequence[Any]) -> tuple[Sequence[Any], 
     if spoken() is None:
         return columns, rows
     named = {at for at, column in enumerate(columns) if column.title in NAMES}
-    said = [
+    translated = [
         replace(
             row,
             cells=tuple(cell if at in named else told(cell) for at, cell in enumerate(row.cells)),
@@ -36,7 +36,7 @@ def tabled(columns: Sequence[Any], rows: Sequence[Any]) -> tuple[Sequence[Any], 
         )
         for row in rows
     ]
-    return [replace(column, title=told(column.title)) for column in columns], said
+    return [replace(column, title=told(column.title)) for column in columns], translated
 
 
 def wide(text: str) -> bool:

@@ -63,8 +63,8 @@ def combine(
 ) -> Conclusion:
     """Return the conclusion for an existing diagnosis. With `wish`, a `recover` that would be refused is not suggested."""
     diagnosis = without_promises(diagnosis if wish is None else feasible(survey, diagnosis, wish))
-    judgement = judge(survey, hashes, whole_fleet(survey))
-    checks = tuple(check for check in judgement.checks if not check.compares_content or hashes is not None)
+    verification = judge(survey, hashes, whole_fleet(survey))
+    checks = tuple(check for check in verification.checks if not check.compares_content or hashes is not None)
     bad = [check for check in checks if not check.ok]
     if diagnosis.verdict is Verdict.HEALTHY and bad:
         found = [_finding_of(check, hashes) for check in bad]
@@ -75,8 +75,8 @@ def combine(
     elif diagnosis.verdict is not Verdict.HEALTHY and not bad:
         checks += (CheckResult(_("nothing found"), False, diagnosis.why),)
     missing = non_voters(survey)
-    told = what_next(diagnosis, missing, len(survey.nodes), rke=is_rke(survey))
-    return Conclusion(diagnosis, replace(judgement, checks=checks), missing, told)
+    next_step = what_next(diagnosis, missing, len(survey.nodes), rke=is_rke(survey))
+    return Conclusion(diagnosis, replace(verification, checks=checks), missing, next_step)
 
 
 def _finding_of(check: CheckResult, hashes: Hashes | None) -> Finding:
@@ -89,7 +89,7 @@ def _finding_of(check: CheckResult, hashes: Hashes | None) -> Finding:
 def non_voters(survey: Survey) -> tuple[str, ...]:
     """Return the inventory's hosts that are not voters of the available cluster, or () if there is no such cluster."""
     known = live_seats(survey, survey.healthy)
-    voters = {seat.host for seat in known if not seat.learner and seat.name}
+    voters = {member.host for member in known if not member.learner and member.name}
     return tuple(node.name for node in survey.nodes if node.name not in voters) if known else ()
 
 
@@ -110,8 +110,8 @@ def blocked_by(cause: Finding) -> str:
 def what_next(diagnosis: Diagnosis, missing: tuple[str, ...], hosts: int, *, rke: bool = False) -> str:
     """Return the sentence that says what to type next. `rke` means that RKE manages the hosts."""
     if (cause := blocking_cause(diagnosis)) is not None:
-        told = blocked_by(cause)
-        return formatted("{} → {}", told, cause.advice) if cause.advice else formatted("{}.", told)
+        sentence = blocked_by(cause)
+        return formatted("{} → {}", sentence, cause.advice) if cause.advice else formatted("{}.", sentence)
     if diagnosis.cause is not None and diagnosis.verdict is Verdict.DEGRADED:
         return _("The cluster is available, but needs your action: {advice}.", advice=diagnosis.cause.advice)
     if diagnosis.remedy is Remedy.BLOCKED:
@@ -127,10 +127,10 @@ def what_next(diagnosis: Diagnosis, missing: tuple[str, ...], hosts: int, *, rke
         Remedy.FINISH: _("will finish the open run"),
     }
     if diagnosis.remedy is not Remedy.NONE:
-        told = formatted("`fleetrecover recover{}` {}", diagnosis.options, verbs[diagnosis.remedy])
+        sentence = formatted("`fleetrecover recover{}` {}", diagnosis.options, verbs[diagnosis.remedy])
         return _(
             "Next: {details}. `fleetrecover plan{options}` shows every step first.",
-            details=told,
+            details=sentence,
             options=diagnosis.options,
         )
     if diagnosis.verdict is Verdict.HEALTHY:
@@ -305,9 +305,9 @@ def left_out(diagnosis: Diagnosis, plan: Plan) -> Diagnosis:
     """Return the diagnosis with the plan's method. If the plan is empty, drop the remedy and say why hosts are left out."""
     if not plan.empty:
         return replace(diagnosis, method=plan.method.name) if plan.method is not None else diagnosis
-    told = {found.node for found in diagnosis.findings if found.waits}
+    reported_hosts = {found.node for found in diagnosis.findings if found.waits}
     found = [
-        HOST_LEFT_OUT.on(name, reason=why, advice="" if name in told else why)
+        HOST_LEFT_OUT.on(name, reason=why, advice="" if name in reported_hosts else why)
         for name, why in plan.left_out.items()
         if all(why != each.message for each in diagnosis.findings)
     ]

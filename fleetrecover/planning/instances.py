@@ -95,9 +95,12 @@ def with_survivor_instance(survey: Survey, diagnosis: Diagnosis, run: str) -> Su
     if future is None or future.spec is None:
         return survey
     # With the state `existing`, it can never bootstrap a cluster if its disk is wiped later.
-    mine = {seat.id: seat.name for seat in diagnosis.seats if seat.host == node.name}
-    names = {seat.id: future.etcd_name if seat.id in mine else seat.name or hex_id(seat.id) for seat in diagnosis.seats}
-    cluster = {names[seat.id]: ",".join(seat.peer_urls) for seat in diagnosis.seats}
+    mine = {member.id: member.name for member in diagnosis.seats if member.host == node.name}
+    names = {
+        member.id: future.etcd_name if member.id in mine else member.name or hex_id(member.id)
+        for member in diagnosis.seats
+    }
+    cluster = {names[member.id]: ",".join(member.peer_urls) for member in diagnosis.seats}
     spec = runtime_of(survey.fleet, node.host).joiner(future.spec, name=future.name, initial_cluster=cluster)
     fenced = replace(future, spec=spec, name=RunPaths.of(node.data, run).kept_name(future.name))
     nodes = (replace(node, containers=(*node.containers, fenced)) if each is node else each for each in survey.nodes)

@@ -161,10 +161,10 @@ def joins_as_learner(ctx: PlanContext, contact: NodeFacts, voters: int = 1) -> b
     A new cluster reports version 3.0 for its first seconds; the image's version is used then.
     """
     run_dir, own = ctx.run_dir(contact), own_container(ctx.survey, contact)
-    said = contact.status.version if contact.status else ""
-    if not said and run_dir is not None and run_dir.proof is not None:
-        said = run_dir.proof.version
-    version = version_numbers(said, 2) or survivor_version(contact)
+    reported_version = contact.status.version if contact.status else ""
+    if not reported_version and run_dir is not None and run_dir.proof is not None:
+        reported_version = run_dir.proof.version
+    version = version_numbers(reported_version, 2) or survivor_version(contact)
     if version < OLDEST and own is not None:
         version = image_version(own) or version
     if not version:
@@ -174,7 +174,7 @@ def joins_as_learner(ctx: PlanContext, contact: NodeFacts, voters: int = 1) -> b
                 contact=contact.name,
             )
         )
-    running = [said, *(version_of(ctx.survey, node) for node in ctx.survey.nodes)]
+    running = [reported_version, *(version_of(ctx.survey, node) for node in ctx.survey.nodes)]
     forgets = any(FORGETS_PROMOTIONS[0] <= version_numbers(each) < FORGETS_PROMOTIONS[1] for each in running)
     if forgets and voters > 1 and not ctx.options.always_learners:
         return False

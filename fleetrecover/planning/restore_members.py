@@ -153,8 +153,8 @@ def _with_room(ctx: PlanContext, node: NodeFacts, made: Made, size: int) -> Made
     if not 0 < _quota(ctx, node, made[0]) <= size:
         return made
     quota = str((2 * size >> 30) + 1 << 30)
-    told = _("--quota-backend-bytes is set to {quota}, so that the snapshot fits", quota=quota)
-    return with_flags(made[0], {"quota-backend-bytes": quota}), (*made[1], told)
+    note = _("--quota-backend-bytes is set to {quota}, so that the snapshot fits", quota=quota)
+    return with_flags(made[0], {"quota-backend-bytes": quota}), (*made[1], note)
 
 
 def _model_definition(ctx: PlanContext, job: RestoreJob) -> tuple[Definition, str]:

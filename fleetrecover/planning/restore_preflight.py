@@ -144,9 +144,9 @@ def check_encryption(situation: RestoreInputs) -> list[str]:
     )
 
 
-def _check_versions(situation: RestoreInputs) -> None:
-    chosen = situation.chosen
-    for name, tool in situation.tools.items():
+def _check_versions(inputs: RestoreInputs) -> None:
+    chosen = inputs.chosen
+    for name, tool in inputs.tools.items():
         if tool.version and not is_supported(tool.version):
             raise Refused(
                 _(
@@ -159,7 +159,7 @@ def _check_versions(situation: RestoreInputs) -> None:
             )
     too_old = {
         name: tool.version
-        for name, tool in situation.tools.items()
+        for name, tool in inputs.tools.items()
         if tool.version and version_numbers(tool.version, 2) < version_numbers(chosen.cluster_version, 2)
     }
     if too_old:

@@ -51,13 +51,13 @@ def diagnosis_document(survey: Survey, diagnosis: Diagnosis) -> dict[str, Any]:
         "quorum": diagnosis.quorum,
         "members": [
             {
-                "id": hex_id(seat.id),
-                "name": seat.name,
-                "host": seat.host,
-                "learner": seat.learner,
-                "peer_urls": list(seat.peer_urls),
+                "id": hex_id(member.id),
+                "name": member.name,
+                "host": member.host,
+                "learner": member.learner,
+                "peer_urls": list(member.peer_urls),
             }
-            for seat in diagnosis.seats
+            for member in diagnosis.seats
         ],
         "nodes": [node_document(survey, node) for node in survey.nodes],
         "survivor": choice_document(diagnosis.choice),
@@ -159,8 +159,14 @@ def node_document(survey: Survey, node: NodeFacts) -> dict[str, Any]:
         "revision": status.revision if status else node.db.revision if node.db else None,
         "data": _data_document(node.data) if node.data is not None else None,
         "kept": [
-            {"run": keep.run, "path": keep.path, "finished": keep.finished, "undone": keep.undone, "size": keep.bytes}
-            for keep in node.keeps
+            {
+                "run": run_dir.run,
+                "path": run_dir.path,
+                "finished": run_dir.finished,
+                "undone": run_dir.undone,
+                "size": run_dir.bytes,
+            }
+            for run_dir in node.keeps
         ],
     }
 
@@ -269,7 +275,7 @@ def checks_document(judgement: Verification) -> list[dict[str, Any]]:
 
 def report_document(report: RecoveryReport) -> dict[str, Any]:
     """Return the document of `recover --json`."""
-    judgement = report.judgement
+    verification = report.judgement
     return {
         "schema": SCHEMA,
         "run": report.run or None,
@@ -281,9 +287,9 @@ def report_document(report: RecoveryReport) -> dict[str, Any]:
         "revision_before": report.revision_before,
         "revision_after": report.revision_after,
         "revision": revision_document(report.revision),
-        "hash_equal": judgement.hash_equal if judgement else None,
-        "members": list(judgement.members) if judgement else [],
-        "checks": checks_document(judgement) if judgement else [],
+        "hash_equal": verification.hash_equal if verification else None,
+        "members": list(verification.members) if verification else [],
+        "checks": checks_document(verification) if verification else [],
         "seconds_to_writable": report.seconds_to_writable,
         "seconds_to_whole": report.seconds_to_whole,
         "left_out": dict(report.left_out),
@@ -355,14 +361,14 @@ def stages_document(survey: Survey, stages: Sequence[Stage]) -> dict[str, Any]:
                     {
                         "step": type(step).__name__,
                         "node": step.node,
-                        "title": said.title,
-                        "commands": list(said.commands),
-                        "before": said.before,
-                        "after": said.after,
-                        "undo": said.undo,
+                        "title": explained.title,
+                        "commands": list(explained.commands),
+                        "before": explained.before,
+                        "after": explained.after,
+                        "undo": explained.undo,
                     }
                     for step in part.steps
-                    for said in [step.explain(runtime_of(survey.fleet, step.node))]
+                    for explained in [step.explain(runtime_of(survey.fleet, step.node))]
                 ],
             }
             for part in stages

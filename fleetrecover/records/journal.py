@@ -30,9 +30,9 @@ TEMPLATES = "templates"
 
 def state_directory() -> Path:
     """Return the directory in which this workstation stores its journals."""
-    told = os.environ.get("FLEETRECOVER_STATE")
-    if told:
-        return Path(told)
+    configured = os.environ.get("FLEETRECOVER_STATE")
+    if configured:
+        return Path(configured)
     base = os.environ.get("XDG_STATE_HOME")
     return (Path(base) if base else Path.home() / ".local" / "state") / "fleetrecover"
 

@@ -175,7 +175,7 @@ def _names(survey: Survey) -> Iterator[str]:
             yield from (member.name, *_hosts_of((*member.peer_urls, *member.client_urls)))
         for found in node.certificates:
             yield from (name.removeprefix("*.") for name in found.names)
-        yield from (word for keep in node.keeps if keep.pin for word in (*keep.pin.dead, keep.pin.survivor))
+        yield from (word for run_dir in node.keeps if run_dir.pin for word in (*run_dir.pin.dead, run_dir.pin.survivor))
         yield from ((node.hold.host, node.hold.who) if node.hold else ())
 
 
@@ -196,8 +196,8 @@ def _named(document: Any) -> Iterator[str]:
         return
     for key, value in document.items():
         if key in _NAMING:
-            told = [value] if isinstance(value, str) else value if isinstance(value, list) else []
-            yield from (text for text in told if isinstance(text, str) and text)
+            values = [value] if isinstance(value, str) else value if isinstance(value, list) else []
+            yield from (text for text in values if isinstance(text, str) and text)
         if key == "left_out" and isinstance(value, dict):
             yield from value
         if key == "peer_urls" and isinstance(value, list):

@@ -526,10 +526,10 @@ class _Link:
             raise
         except (paramiko.SSHException, EOFError, OSError) as error:
             connection.client.close()
-            said = sock.said() if isinstance(sock, sockets.ProxySocket) else ""
+            proxy_output = sock.said() if isinstance(sock, sockets.ProxySocket) else ""
             if sock is not None:
                 sock.close()
-            raise self._explain(error, login, said, dialogue.elapsed) from error
+            raise self._explain(error, login, proxy_output, dialogue.elapsed) from error
         connection.connect_kwargs.pop("sock", None)
         _watch(connection.transport)
         return connection
@@ -611,7 +611,7 @@ class _Link:
         wanted.key_types = _first(_algorithms(self._host_keys.trust(self.target).kinds), wanted.key_types)
         return transport
 
-    def _explain(self, error: Exception, login: Login, said: str, elapsed: float) -> RemoteError:
+    def _explain(self, error: Exception, login: Login, proxy_output: str, elapsed: float) -> RemoteError:
         has_spoken = self._server is not None and self._server.sock.has_spoken
         if has_spoken:
             reached(self.target.label, Reach.SERVER)
@@ -635,10 +635,10 @@ class _Link:
                 only_sha1=login.only_sha1,
             )
         if late and self._server is not None:
-            return failures.silent(self.target, self._timeout, said)
+            return failures.silent(self.target, self._timeout, proxy_output)
         if late and not isinstance(error, TimeoutError):  # the jump host got no answer
             error = TimeoutError()
-        return failures.unreachable(self.target, error, self._timeout, said)
+        return failures.unreachable(self.target, error, self._timeout, proxy_output)
 
     @contextmanager
     def _bounded(self, connection: Connection, limit: float, dialogue: Dialogue | None = None) -> Iterator[None]:

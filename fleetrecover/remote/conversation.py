@@ -213,12 +213,12 @@ class Conversation:
             return unknown(self.host, self.commands, self._done - 1, self._why_cut(status))
         if status is not None and not self.fresh:
             raise ShellGone  # the shell prints a separator before it runs anything
-        said = (self._err.rest() or self._out.rest()).decode("utf-8", "replace").strip()
+        output = (self._err.rest() or self._out.rest()).decode("utf-8", "replace").strip()
         if status is None:
             if self._script_sent:
                 return unknown(self.host, self.commands, 0, _("the connection was lost"))
             return Unreachable(self.host, _("the connection was lost before anything was run"), hint=_("run it again"))
-        return no_start(self.host, self.user, status, said, self.shell)
+        return no_start(self.host, self.user, status, output, self.shell)
 
     def _why_cut(self, status: int | None) -> str:
         """Explain why a running script was cut off. Stopping the container runtime kills the shell that it provided."""

@@ -101,8 +101,8 @@ def unreachable(target: Target, error: BaseException, timeout: float, said: str 
     )
 
 
-def _proxy_failed(target: Target, where: str, said: str) -> Unreachable:
-    shown = f": {said.splitlines()[-1]}" if said else ""
+def _proxy_failed(target: Target, where: str, proxy_output: str) -> Unreachable:
+    shown = f": {proxy_output.splitlines()[-1]}" if proxy_output else ""
     return Unreachable(
         target.label,
         _("{location}: ProxyCommand failed to connect{shown}", location=where, shown=shown),
@@ -204,8 +204,8 @@ def silent(target: Target, timeout: float, said: str = "") -> Unreachable:
 
 def incompatible(target: Target, error: Exception, server: Any) -> Unreachable:
     """Return the error for an old server that offers only algorithms which Paramiko has dropped."""
-    said = str(error)
-    part = next((key for word, key in _INCOMPATIBLE.items() if word in said), "client_mac_algo_list")
+    error_text = str(error)
+    part = next((key for word, key in _INCOMPATIBLE.items() if word in error_text), "client_mac_algo_list")
     what, option, old = _SHA1[part]
     offered = [name for name in server.offered.get(part, []) if not name.startswith(("ext-info-", "kex-strict-"))]
     name = _software(server)
@@ -574,14 +574,14 @@ def unreadable_key(target: Target, path: Path, why: str) -> LoginFailed:
 
 def failed(host: str, result: Result, why: str = "") -> CommandFailed:
     """Return the error for a command that gave an exit code which it does not accept, or failed otherwise."""
-    said = why or result.error_text or _("no error output")
+    reason = why or result.error_text or _("no error output")
     return CommandFailed(
         host,
         _(
             "{command} failed with exit code {exit_code}: {details}",
             command=result.command.name,
             exit_code=result.exit_code,
-            details=said,
+            details=reason,
         ),
         exit_code=result.exit_code,
         stderr=result.error_text,

@@ -184,10 +184,10 @@ class OpenSshTransport(Carrier):
     def _converse(self, host: Host, commands: list[Command], shell: LoginShell, **streams: Any) -> list[Result]:
         target = self._settings.target(host)
         master = self._master(target)
-        keep = streams.get("source") is None  # input that a command leaves unread must not run as a script
+        run_dir = streams.get("source") is None  # input that a command leaves unread must not run as a script
         with master.turn:
             while True:
-                wire = (master.idle(shell) if keep else None) or self._start(host, master, commands, shell)
+                wire = (master.idle(shell) if run_dir else None) or self._start(host, master, commands, shell)
                 conversation = Conversation(
                     host=host.name,
                     wire=wire,
@@ -197,7 +197,7 @@ class OpenSshTransport(Carrier):
                     start_limit=target.session_timeout + shell.patience,
                     stretch=target.stretch,
                     fresh=not wire.used,
-                    keep=keep,
+                    keep=run_dir,
                     **streams,
                 )
                 try:
@@ -209,7 +209,7 @@ class OpenSshTransport(Carrier):
                 except BaseException:
                     wire.kill()
                     raise
-                if keep and all(result.exit_code != TIMED_OUT for result in results):
+                if run_dir and all(result.exit_code != TIMED_OUT for result in results):
                     master.keep(shell, wire)
                 else:
                     wire.finish()
@@ -279,8 +279,8 @@ class OpenSshTransport(Carrier):
         if error.status == CONNECTION_LOST or error.status < 0:
             reason = _("the login worked, but the connection ended before a session opened. Nothing was run")
             return failures.with_banner(Unreachable(host.name, reason, hint=failures.after_timeout(target)), error.out)
-        said = error.err or error.out
-        return no_start(host.name, target.user, error.status, said, shell)
+        stderr = error.err or error.out
+        return no_start(host.name, target.user, error.status, stderr, shell)
 
 
 class _Repeat(Exception):
@@ -440,11 +440,11 @@ class _Master:
             raise Unreachable(self.target.label, _("the connection was closed"), hint=_("run it again"))
         self._proxy()  # before the dialogue, whose clock must not count the jump host's login
         with (
-            tempfile.TemporaryFile() as said,
+            tempfile.TemporaryFile() as stderr_file,
             self._credentials.dialogue(batch_mode=self.target.batch_mode) as dialogue,
             answering(self.target, dialogue) as askpass,
         ):
-            dialogue.banner = lambda: openssh_errors.banner_of(_end_of(said))
+            dialogue.banner = lambda: openssh_errors.banner_of(_end_of(stderr_file))
             first = [*options, *(["PubkeyAuthentication=no"] if self._without_keys else [])]
             first += ["LogLevel=DEBUG1", keepalive_option(self.target)]  # that level shows how far it gets
             if askpass is not None:
@@ -456,7 +456,7 @@ class _Master:
                     env=askpass.environment if askpass is not None else None,
                     stdin=subprocess.PIPE,
                     stdout=subprocess.DEVNULL,
-                    stderr=said,
+                    stderr=stderr_file,
                     start_new_session=True,  # Ctrl-C is ours to handle
                 )
             except OSError as error:
@@ -464,16 +464,16 @@ class _Master:
                     _("{argv} cannot be run: {reason}", argv=self._client, reason=error.strerror)
                 ) from error
             try:
-                self._await(self._process, said, dialogue, askpass)
+                self._await(self._process, stderr_file, dialogue, askpass)
             except RemoteError as error:
                 raise failures.with_banner(error, dialogue.banner()) from error
             finally:
-                log = _end_of(said)
+                log = _end_of(stderr_file)
                 reached(self.target.label, openssh_errors.reach_of(log))
                 logging.getLogger(f"{WIRE_LOG}.{self.target.label}").debug("%s", openssh_errors.without_commands(log))
 
     def _await(
-        self, process: subprocess.Popen[bytes], said: IO[bytes], dialogue: Dialogue, askpass: Askpass | None
+        self, process: subprocess.Popen[bytes], stderr_file: IO[bytes], dialogue: Dialogue, askpass: Askpass | None
     ) -> None:
         """Wait until the master has logged in: then its socket is there."""
         while not self._socket.exists():
@@ -484,18 +484,18 @@ class _Master:
                 raise failures.no_password(self.target, self._credentials, expired=dialogue.password_expired)
             if process.poll() is not None:
                 self._end()
-                raise self._explain(openssh_errors.without_debug(_end_of(said)), dialogue)
+                raise self._explain(openssh_errors.without_debug(_end_of(stderr_file)), dialogue)
             if dialogue.elapsed > self._timeout + self.target.login_timeout:
                 self._end()
-                if openssh_errors.reach_of(_end_of(said)) is Reach.SERVER:
+                if openssh_errors.reach_of(_end_of(stderr_file)) is Reach.SERVER:
                     raise failures.slow_login(self.target)
                 raise failures.silent(self.target, self._timeout)
             time.sleep(limits.MASTER_POLL)
         dialogue.accepted()
 
-    def _explain(self, said: str, dialogue: Dialogue) -> Exception:
+    def _explain(self, stderr: str, dialogue: Dialogue) -> Exception:
         """Return the error of a master that has exited, and tell the dialogue what became of its last answer."""
-        error, account = openssh_errors.explain(self.target, said, self._timeout), self.target.account
+        error, account = openssh_errors.explain(self.target, stderr, self._timeout), self.target.account
         if dialogue.pending != account:
             dialogue.accepted()  # ssh would have asked again for a passphrase or a jump host's password
         elif isinstance(error, LoginFailed):
@@ -505,9 +505,9 @@ class _Master:
             return _Repeat(failures.with_banner(error, dialogue.banner()))
         if not isinstance(error, LoginFailed):
             return error
-        if self._credentials.was_refused(account) or openssh_errors.offers_password(said):
+        if self._credentials.was_refused(account) or openssh_errors.offers_password(stderr):
             return failures.no_password(self.target, self._credentials, error)
-        if openssh_errors.is_cut_off(said) and dialogue.can_answer(account) and not self._without_keys:
+        if openssh_errors.is_cut_off(stderr) and dialogue.can_answer(account) and not self._without_keys:
             self._without_keys = True  # sshd may take a password from a connection that offers no keys
             return _Repeat(error)
         return error

@@ -119,9 +119,9 @@ def explain(target: Target, said: str, timeout: float) -> RemoteError:
     )
 
 
-def _cause(said: str) -> str:
+def _cause(stderr: str) -> str:
     """Return the cause from the last line that names one. A server's banner comes earlier."""
-    for line in reversed(said.splitlines()[-40:]):
+    for line in reversed(stderr.splitlines()[-40:]):
         for cause, sign in _CAUSES.items():
             if sign.search(line):
                 return cause
@@ -148,7 +148,7 @@ def _login(target: Target, shown: str) -> LoginFailed:
     )
 
 
-def _why(said: str, timeout: float) -> str:
+def _why(stderr: str, timeout: float) -> str:
     known = {
         "Connection refused": _("connection refused (sshd is not listening)"),
         "Could not resolve hostname": _("cannot resolve the host name"),
@@ -156,7 +156,7 @@ def _why(said: str, timeout: float) -> str:
         "Network is unreachable": _("network is unreachable"),
         "timed out": _("timed out after {timeout:g} s", timeout=timeout),
     }
-    return next((words for sign, words in known.items() if sign in said), "")
+    return next((words for sign, words in known.items() if sign in stderr), "")
 
 
 def shown_key(said: str) -> failures.ShownKey | None:

@@ -130,7 +130,7 @@ def _more(survey: Survey, node: NodeFacts) -> str:
     ]
     words += [without_host(node.name, finding.message) for finding in unit_findings(survey, node)]
     words += _stands_on(node)
-    kept = [(keep.run if keep.closed else _("{run} (open)", run=keep.run)) for keep in node.keeps]
+    kept = [(run_dir.run if run_dir.closed else _("{run} (open)", run=run_dir.run)) for run_dir in node.keeps]
     return joined("; ", [*words, *([_("backups of {kept}", kept=joined(", ", kept))] if kept else [])])
 
 
@@ -187,16 +187,20 @@ def print_plan(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *
         print_stage_title(out, part)
         for step in part.steps:
             number += 1
-            title, said = headline(step, survey.fleet)
+            title, explained = headline(step, survey.fleet)
             prose(out, formatted("{}: {}", step.node, title), first=f" {number:3}. ", then=" " * 6)
             if not commands:
                 continue
-            for command in said.commands:
+            for command in explained.commands:
                 for line in command.splitlines():
                     out.print(Translated(f"        [dim]{escape(line)}[/]"), soft_wrap=True)
-            for word, told in ((_("before"), said.before), (_("after"), said.after), (_("undo"), said.undo)):
-                if told:
-                    prose(out, told, first=formatted("        {:7} ", word + ":"), then=" " * 16)
+            for word, text in (
+                (_("before"), explained.before),
+                (_("after"), explained.after),
+                (_("undo"), explained.undo),
+            ):
+                if text:
+                    prose(out, text, first=formatted("        {:7} ", word + ":"), then=" " * 16)
     print_plan_notes(out, plan)
 
 
@@ -263,9 +267,9 @@ def print_stages(
 def _print_commands(out: Console, steps: Sequence[Step], fleet: Fleet) -> None:
     """Print each step with its commands."""
     for step in steps:
-        title, said = headline(step, fleet)
+        title, explained = headline(step, fleet)
         prose(out, formatted("{}: {}", step.node, title), first="   ", then=" " * 7)
-        for line in (line for command in said.commands for line in command.splitlines()):
+        for line in (line for command in explained.commands for line in command.splitlines()):
             out.print(Translated(f"      [dim]{escape(line)}[/]"), soft_wrap=True)
 
 
@@ -534,8 +538,8 @@ def _print_session(out: Console, session: Session) -> None:
             out.print(f"  [bold]{escaped(act.stage)}[/]")
         sign = ("✓", "green") if act.ended and act.error is None else ("✗", "red")
         took = "" if act.seconds is None else formatted(" ({:.1f} s)", act.seconds)
-        told = formatted("{}: {}{}: {}", act.node, name_of(act.step), took, act.result)
-        prose(out, told, first=f"   {sign[0]} ", then=" " * 7, sign=sign)
+        line = formatted("{}: {}{}: {}", act.node, name_of(act.step), took, act.result)
+        prose(out, line, first=f"   {sign[0]} ", then=" " * 7, sign=sign)
         for doubt in act.doubts:
             prose(out, _("result was temporarily unknown: {doubt}", doubt=doubt), first=" " * 7, then=" " * 9)
     for check in session.report.get("checks") or ():

@@ -104,7 +104,7 @@ def _damage(choice: Choice) -> list[str]:
 def _reasons(survey: Survey, diagnosis: Diagnosis, choice: Choice) -> list[str]:
     if not choice.missing:
         return [_("Reason: {doubt}.", doubt=doubt) for doubt in choice.doubts if not choice.damage]
-    present = {seat.label for seat in diagnosis.seats if seat.host and survey.node(seat.host).has_member}
+    present = {member.label for member in diagnosis.seats if member.host and survey.node(member.host).has_member}
     if present.issuperset(choice.missing):
         return []
     return [

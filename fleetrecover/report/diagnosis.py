@@ -193,8 +193,10 @@ def _cause(diagnosis: Diagnosis) -> list[Finding]:
 
 def _listed(diagnosis: Diagnosis) -> list[Finding]:
     """Return the findings that add something to the verdict."""
-    told = {cause.message for cause in _cause(diagnosis)}
-    found = [each for each in diagnosis.findings if each.message not in told and not _said(each, diagnosis.why)]
+    cause_messages = {cause.message for cause in _cause(diagnosis)}
+    found = [
+        each for each in diagnosis.findings if each.message not in cause_messages and not _said(each, diagnosis.why)
+    ]
     return merged(found)
 
 
@@ -242,8 +244,8 @@ def merged(findings: Sequence[Finding]) -> list[Finding]:
         same += [finding] if all(finding.node != other.node for other in same) else []
     for message, advice in [words for words in kept if words[1]]:
         if plain := kept.pop((message, ""), []):
-            told = {finding.node for finding in kept[message, advice]}
-            kept[message, advice] += [finding for finding in plain if finding.node not in told]
+            advised_hosts = {finding.node for finding in kept[message, advice]}
+            kept[message, advice] += [finding for finding in plain if finding.node not in advised_hosts]
     return [_together(same) for same in kept.values()]
 
 

@@ -217,25 +217,25 @@ def _told(deletion: Deletion, needs: Sequence[int]) -> str:
     if deletion.whole:
         keys.remove(NAMESPACES + deletion.namespace.encode())
     named = _most_important(keys, deletion.roots)
-    told: str = ", ".join(map(key_name, named))
+    listing: str = ", ".join(map(key_name, named))
     if more := len(keys) - len(named):
-        told = _("{names} and {more:,} more (-v lists them)", names=told, more=more)
+        listing = _("{names} and {more:,} more (-v lists them)", names=listing, more=more)
     if deletion.whole:
-        told = _("namespace {name}: {objects}", name=deletion.namespace, objects=told or _("empty"))
+        listing = _("namespace {name}: {objects}", name=deletion.namespace, objects=listing or _("empty"))
     if deletion.made_again:
-        told += _(" (made again)") if len(deletion.keys) == 1 else _(" (some were made again)")
+        listing += _(" (made again)") if len(deletion.keys) == 1 else _(" (some were made again)")
     elif deletion.exists:
-        told += _(" (exists again)")
+        listing += _(" (exists again)")
     elif deletion.deleted_again:
-        told += _(" (came back, and was deleted again)")
+        listing += _(" (came back, and was deleted again)")
     if deletion.outside:
         count = deletion.outside
-        told += ngettext(
+        listing += ngettext(
             "; {count:,} more is outside the filter", "; {count:,} more are outside the filter", count, count=count
         )
     if needs:
-        told += _("; needs the row of revision {revisions}", revisions=", ".join(map(str, needs)))
-    return told
+        listing += _("; needs the row of revision {revisions}", revisions=", ".join(map(str, needs)))
+    return listing
 
 
 def _most_important(keys: set[bytes], roots: frozenset[bytes]) -> list[bytes]:

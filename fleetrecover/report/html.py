@@ -207,12 +207,14 @@ def _acts(body: Element, acts: Sequence[StepRecord]) -> None:
             SubElement(row, "td").text = cell
         stage = act.stage
         SubElement(row, "td").text = "" if act.seconds is None else f"{act.seconds:.1f}"
-        told = SubElement(row, "td", {"class": "ok" if act.ended and act.error is None else "bad"})
-        told.text = act.result
+        result_cell = SubElement(row, "td", {"class": "ok" if act.ended and act.error is None else "bad"})
+        result_cell.text = act.result
         for doubt in act.doubts:
-            SubElement(told, "div", {"class": "doubt"}).text = _("result was temporarily unknown: {doubt}", doubt=doubt)
+            SubElement(result_cell, "div", {"class": "doubt"}).text = _(
+                "result was temporarily unknown: {doubt}", doubt=doubt
+            )
         if act.commands:
-            more = SubElement(told, "details")
+            more = SubElement(result_cell, "details")
             SubElement(more, "summary").text = counted(len(act.commands), "command")
             for command in act.commands:
                 SubElement(more, "pre").text = command

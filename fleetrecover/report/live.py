@@ -176,11 +176,11 @@ def _table(lines: Sequence[Line], width: int) -> list[str]:
     return [
         _cut(
             formatted(
-                "  {}{}{}{}{}", set_cell_size(line.node, names), GAP, set_cell_size(does, column), GAP, told
+                "  {}{}{}{}{}", set_cell_size(line.node, names), GAP, set_cell_size(does, column), GAP, timing
             ).rstrip(),
             width,
         )
-        for line, does, told in rows
+        for line, does, timing in rows
     ]
 
 

@@ -93,8 +93,8 @@ class Metrics:
                 yield f"# HELP {name} {_HELP[name]}"
                 yield f"# TYPE {name} gauge"
             for labels, value in sorted(samples.items()):
-                told = ",".join(f'{key}="{_escaped(text)}"' for key, text in labels)
-                yield f"{name}{{{told}}} {value!r}"
+                label_text = ",".join(f'{key}="{_escaped(text)}"' for key, text in labels)
+                yield f"{name}{{{label_text}}} {value!r}"
 
 
 def _labels(labels: Mapping[str, str]) -> Labels:

@@ -49,8 +49,8 @@ def loss_text(row: SnapshotRow) -> str:
         return ""
     parts = []
     if loss.revisions is not None:
-        told = counted(abs(loss.revisions), "revision")
-        parts.append(told if loss.revisions >= 0 else _("ahead by {details}", details=told))
+        amount = counted(abs(loss.revisions), "revision")
+        parts.append(amount if loss.revisions >= 0 else _("ahead by {details}", details=amount))
     if loss.minutes is not None and loss.minutes > 0:
         parts.append(_("{minutes:,.0f} min", minutes=loss.minutes) if loss.minutes >= 1 else _("under 1 min"))
     return joined(", ", parts)
@@ -185,12 +185,12 @@ def print_saved(out: Console, saved: SavedSnapshot) -> None:
         ),
     )
     for node, why in saved.placed.items():
-        told = (
+        line = (
             _("{node}: not stored: {reason}", node=node, reason=why)
             if why
             else _("{node}:{path} (verified)", node=node, path=saved.path)
         )
-        prose(out, told, first="  ")
+        prose(out, line, first="  ")
     if saved.uploaded:
         prose(out, _("{uploaded} (verified)", uploaded=saved.uploaded), first="  ")
     if saved.fetched is not None:
@@ -411,7 +411,7 @@ def print_pruning(out: Console, rows: Sequence[SnapshotRow], word: str = "superf
 def print_pruned(out: Console, pruning: Pruning) -> None:
     """Print the result of a prune."""
     files = sum(len(row.files) for row in pruning.rows)
-    told = (
+    line = (
         _(
             "removed: {snapshots}, {files}",
             snapshots=counted(len(pruning.rows), "snapshot"),
@@ -420,7 +420,7 @@ def print_pruned(out: Console, pruning: Pruning) -> None:
         if pruning.rows
         else _("nothing removed")
     )
-    prose(out, _("{details}; {snapshots} kept", details=told, snapshots=counted(len(pruning.kept), "snapshot")))
+    prose(out, _("{details}; {snapshots} kept", details=line, snapshots=counted(len(pruning.kept), "snapshot")))
 
 
 def pruned_document(cluster: str, pruning: Pruning) -> dict[str, Any]:

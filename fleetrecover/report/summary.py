@@ -61,11 +61,11 @@ def _lost(choice: Mapping[str, Any], diagnosis: Mapping[str, Any]) -> str:
             condition=CONDITION,
         )
     missing = ", ".join(choice.get("missing") or ())
-    told = list(loses)
+    statements = list(loses)
     if missing:
-        told.append(_("writes that only {missing} held", missing=missing))
+        statements.append(_("writes that only {missing} held", missing=missing))
     result = _(
-        "best available, not proven complete: {details}", details=joined("; ", told) or _("see the reasons below")
+        "best available, not proven complete: {details}", details=joined("; ", statements) or _("see the reasons below")
     )
     return sentences([result, *(choice.get("may_miss") or ())])
 

@@ -69,12 +69,12 @@ def _redacted(event: dict[str, Any], redactor: Redactor) -> dict[str, Any]:
 
 def _files_of_run(journal: Path, events: list[dict[str, Any]], redactor: Redactor) -> dict[str, str]:
     shown: list[dict[str, Any]] = changed(events, redactor)
-    told = timeline.tell(journal.stem, redactor(journal.parent.name), shown)
+    story = timeline.tell(journal.stem, redactor(journal.parent.name), shown)
     diagnosis = next((event["diagnosis"] for event in reversed(shown) if "diagnosis" in event), None)
     return {
         "journal.jsonl": "".join(f"{dumps(event)}\n" for event in shown),
-        "report.json": dumps(timeline.document(told), indent=2) + "\n",
-        "report.html": render(told),
+        "report.json": dumps(timeline.document(story), indent=2) + "\n",
+        "report.html": render(story),
         "diagnosis.json": dumps(diagnosis, indent=2) + "\n",
     }
 

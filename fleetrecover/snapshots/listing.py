@@ -125,7 +125,7 @@ def time_there(survey: Survey) -> datetime:
 
 def best_of(survey: Survey, transport: Transport) -> LatestData | None:
     """Return the revision and last write time of the best data: the live cluster's, unless a readable disk has more."""
-    living = [(said.revision, node.name) for node in survey.nodes if (said := node.serves) is not None]
+    living = [(status.revision, node.name) for node in survey.nodes if (status := node.serves) is not None]
     chosen = best_disk(survey) if living else _best_stopped(survey)
     if living and (chosen is None or not _leads(History((chosen,)), History(survey.healthy))):
         revision, name = max(living)

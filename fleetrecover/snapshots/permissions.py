@@ -31,7 +31,7 @@ def refuse_without_snapshots(fleet: Fleet, transport: Transport) -> None:
     def one(host: Host) -> commands.SnapshotDirectory:
         return NodeReader(host, transport).read(commands.listing(fleet.etcd.snapshots))
 
-    told: dict[str, tuple[str, str, str]] = {}
+    lacking: dict[str, tuple[str, str, str]] = {}
     for name, found in look_at(fleet.hosts, one).items():
         if isinstance(found, RemoteError) or not found.who or found.who.endswith(ROOT):
             continue
@@ -43,5 +43,5 @@ def refuse_without_snapshots(fleet: Fleet, transport: Transport) -> None:
                     "the login user {user} may not write in {unwritable}", user=found.who, unwritable=found.unwritable
                 )
             )
-            told[name] = (found.who, reason, found.no_engine)
-    refuse(told)
+            lacking[name] = (found.who, reason, found.no_engine)
+    refuse(lacking)

@@ -132,10 +132,10 @@ def plan(fleet: Fleet, transport: Transport, keep: int, keep_for: int, progress:
     found = list_snapshots(replace(fleet, s3=None), transport, survey=survey, progress=progress, losses=False)
     # With an incomplete listing, retention could delete a snapshot that should be kept.
     if found.problems:
-        told = joined("; ", (formatted("{}: {}", name, why) for name, why in found.problems))
-        raise Refused(_("cannot tell which snapshots are newest; nothing was removed ({details})", details=told))
+        reasons = joined("; ", (formatted("{}: {}", name, why) for name, why in found.problems))
+        raise Refused(_("cannot tell which snapshots are newest; nothing was removed ({details})", details=reasons))
     every = [row.status.every for row in schedule.status(fleet, transport) if row.status and row.status.installed]
-    revision = max(said.revision for said in survey.serving)
+    revision = max(status.revision for status in survey.serving)
     nodes = superfluous(found, keep, keep_for, time_there(survey), max([*every, 0]) or PERIOD, revision)
     if fleet.s3 is None:
         return nodes

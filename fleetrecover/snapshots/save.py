@@ -249,7 +249,7 @@ def take(fleet: Fleet, transport: Transport, node: NodeFacts, name: str, target:
     [result] = transport.batch(node.host, [action.command])
     if not result.ok:
         why = commands.REFUSALS.get(result.exit_code, "")
-        said = joined("; ", (part for part in (why, result.error_text[-300:]) if part))
+        reason = joined("; ", (part for part in (why, result.error_text[-300:]) if part))
         if any(f"etcdserver: {text}" in result.error_text or f"auth: {text}" in result.error_text for text in DENIED):
             raise Refused(
                 _(
@@ -260,7 +260,7 @@ def take(fleet: Fleet, transport: Transport, node: NodeFacts, name: str, target:
                 if node.healthy
                 else _("a login needs quorum, so run `fleetrecover recover` first"),
             )
-        raise CommandFailed(node.name, formatted("snapshot save: {}", said), exit_code=result.exit_code)
+        raise CommandFailed(node.name, formatted("snapshot save: {}", reason), exit_code=result.exit_code)
     try:
         reader = NodeReader(node.host, transport)
         found = reader.read(commands.file_size(work))
@@ -300,9 +300,9 @@ def place(
         if not node.reachable:
             placed[node.name] = node.problem.message if node.problem else _("not reachable")
     if all(placed.values()):
-        told = joined("; ", (formatted("{}: {}", name, why) for name, why in placed.items()))
+        reasons = joined("; ", (formatted("{}: {}", name, why) for name, why in placed.items()))
         raise StoppedPartWay(
-            _("the snapshot could not be stored on any node: {details}", details=told),
+            _("the snapshot could not be stored on any node: {details}", details=reasons),
             hint=_("`--fetch DIR` saves it on this machine"),
         )
     return placed

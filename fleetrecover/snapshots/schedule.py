@@ -66,8 +66,8 @@ def schedule(fleet: Fleet, transport: Transport, events: Events, wanted: Schedul
     found = fan_out([node.host for node in nodes.values()], one)
     failed = {name: value.message for name, value in found.items() if isinstance(value, RemoteError)}
     failed |= {n.name: n.problem.message if n.problem else "away" for n in survey.nodes if not n.accessible}
-    for name, means in found.items():
-        if means == LOOP:
+    for name, scheduler in found.items():
+        if scheduler == LOOP:
             events.note(
                 _(
                     "{name} has neither systemd nor cron, so a background loop takes the snapshots. After each "
@@ -94,8 +94,8 @@ def schedule(fleet: Fleet, transport: Transport, events: Events, wanted: Schedul
                 )
             )
     if failed:
-        told = joined("; ", (formatted("{}: {}", name, why) for name, why in failed.items()))
-        raise StoppedPartWay(_("not scheduled everywhere: {details}", details=told), hint=advice_of(found.values()))
+        reasons = joined("; ", (formatted("{}: {}", name, why) for name, why in failed.items()))
+        raise StoppedPartWay(_("not scheduled everywhere: {details}", details=reasons), hint=advice_of(found.values()))
     return rows
 
 
@@ -116,10 +116,10 @@ def install(
     rt = runtime_of(fleet, node.host)
     ctl = rt.ctl(own)
     script = rt.schedule_script(ctl, own.given_name, inside, outside, paths, wanted)
-    means = NodeReader(node.host, transport).read(rt.scheduler())
-    action = install_schedule(paths, script, means, wanted.every, members, ctl.logs_in)
+    scheduler = NodeReader(node.host, transport).read(rt.scheduler())
+    action = install_schedule(paths, script, scheduler, wanted.every, members, ctl.logs_in)
     _run(transport, node.host, action)
-    return means
+    return scheduler
 
 
 def unschedule(fleet: Fleet, transport: Transport) -> tuple[ScheduleRow, ...]:
@@ -130,9 +130,9 @@ def unschedule(fleet: Fleet, transport: Transport) -> tuple[ScheduleRow, ...]:
     failed = {name: value.message for name, value in found.items() if isinstance(value, RemoteError)}
     rows = status(fleet, transport)
     if failed:
-        told = joined("; ", (formatted("{}: {}", name, why) for name, why in failed.items()))
+        reasons = joined("; ", (formatted("{}: {}", name, why) for name, why in failed.items()))
         raise StoppedPartWay(
-            _("the schedule is still on some nodes: {details}", details=told),
+            _("the schedule is still on some nodes: {details}", details=reasons),
             hint=advice_of(found.values()),
         )
     return rows
@@ -141,9 +141,9 @@ def unschedule(fleet: Fleet, transport: Transport) -> tuple[ScheduleRow, ...]:
 def _run(transport: Transport, host: Host, action: Action) -> None:
     [result] = transport.batch(host, [action.command])
     if not result.ok:
-        said = result.error_text[-300:] or _("exit code {exit_code}", exit_code=result.exit_code)
+        reason = result.error_text[-300:] or _("exit code {exit_code}", exit_code=result.exit_code)
         raise CommandFailed(
-            host.name, formatted("{}: {}", action.command.name, said), exit_code=result.exit_code, stderr=said
+            host.name, formatted("{}: {}", action.command.name, reason), exit_code=result.exit_code, stderr=reason
         )
 
 

@@ -217,10 +217,10 @@ def push(host: Host, transport: Transport, action: Action, source: Path, progres
     result = RECONNECT_POLICY.run(attempt)
     if not result.ok:
         why = commands.REFUSALS.get(result.exit_code, "")
-        said = joined("; ", (part for part in (why, result.error_text[-300:]) if part))
+        reason = joined("; ", (part for part in (why, result.error_text[-300:]) if part))
         raise CommandFailed(
             host.name,
-            formatted("{}: {}", action.command.name, said),
+            formatted("{}: {}", action.command.name, reason),
             exit_code=result.exit_code,
             stderr=result.error_text,
         )

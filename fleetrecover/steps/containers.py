@@ -267,8 +267,8 @@ class AwaitQuorum(Step):
             len(self.nodes),
             nodes=", ".join(self.nodes),
         )
-        told = (election.call(self.candidate).command.display,) if self.candidate is not None else ()
-        return Explained(title, told, "", _("a linearizable read succeeds"), "")
+        commands = (election.call(self.candidate).command.display,) if self.candidate is not None else ()
+        return Explained(title, commands, "", _("a linearizable read succeeds"), "")
 
 
 @dataclass(frozen=True)

@@ -51,20 +51,22 @@ def waits(name: str) -> bool:
 
 def headline(step: s.Step, fleet: Fleet) -> tuple[str, s.Explained]:
     """Return a step's headline for a plan, and its full description."""
-    said, name = step.explain(runtime_of(fleet, step.node)), step.words
-    return (said.title if said.title.startswith(name) else formatted("{}: {}", name, said.title)), said
+    explained, name = step.explain(runtime_of(fleet, step.node)), step.words
+    return (
+        explained.title if explained.title.startswith(name) else formatted("{}: {}", name, explained.title)
+    ), explained
 
 
 def limit_of(step: s.Step, fleet: Fleet) -> float | None:
     """Return a step's time limit in seconds; None if it depends on the amount of data to transfer."""
     if step.moves:
         return None
-    told = step.longest_wait()
+    waiting = step.longest_wait()
     try:
         acts = step.explain(runtime_of(fleet, step.node)).seconds
     except (FleetRecoverError, TypeError):  # progress reporting must never stop a run
         acts = 0.0
-    return told + acts or None
+    return waiting + acts or None
 
 
 def limit_text(seconds: float | None) -> str:

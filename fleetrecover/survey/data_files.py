@@ -54,13 +54,13 @@ def read_data(reader: NodeReader, node: NodeFacts, listing: probes.DataListing, 
     return seen if stranger is None else _read_evidence(reader, node, *_original_of(stranger, listing), memory)
 
 
-def _original_of(keep: RunDir, listing: probes.DataListing) -> tuple[str, Sequence[probes.WalFile]]:
-    return posixpath.join(keep.path, "original", "member"), listing.kept_files.get(keep.run, ())
+def _original_of(run_dir: RunDir, listing: probes.DataListing) -> tuple[str, Sequence[probes.WalFile]]:
+    return posixpath.join(run_dir.path, "original", "member"), listing.kept_files.get(run_dir.run, ())
 
 
-def _is_open_original(keep: RunDir, node: NodeFacts) -> bool:
+def _is_open_original(run_dir: RunDir, node: NodeFacts) -> bool:
     """Return whether this is an open run that chose this node as the survivor and has backed up its data."""
-    return bool(keep.pin and keep.pin.chose(node.name) and keep.original and not keep.closed)
+    return bool(run_dir.pin and run_dir.pin.chose(node.name) and run_dir.original and not run_dir.closed)
 
 
 def _separate_wal_dir(root: str, files: Sequence[probes.WalFile]) -> str:
@@ -110,7 +110,7 @@ def _read_files(
     database = next((file for file in files if file.path == posixpath.join(root, "snap", "db")), None)
     if database is None:
         return _with_names(reader, replace(node, db_problem=Problem("missing", _("no database there"))))
-    is_backup = any(root.startswith(f"{keep.path}/") for keep in node.keeps)
+    is_backup = any(root.startswith(f"{run_dir.path}/") for run_dir in node.keeps)
     status = None if is_backup else node.status
     db, bad = reader.tried(_("its database"), lambda: read_member_db(reader, database, status), named=False)
     # etcd creates the file before its first commit. A member that was stopped in between has no database, not a damaged one.

@@ -31,16 +31,16 @@ def look_at_kept(survey: Survey, transport: Transport, run: str) -> Survey:
     wanted = {
         node.name: node
         for node in survey.nodes
-        if node.accessible and (keep := node.keep(run)) is not None and keep.kept is None
+        if node.accessible and (run_dir := node.keep(run)) is not None and run_dir.kept is None
     }
-    if not any(_parts(keep) for node in wanted.values() if (keep := node.keep(run))):
+    if not any(_parts(run_dir) for node in wanted.values() if (run_dir := node.keep(run))):
         return _looked(survey, run, dict.fromkeys(wanted, ()))
-    serving = {said.cluster_id for said in survey.serving}
+    serving = {status.cluster_id for status in survey.serving}
 
     def one(host: Host) -> list[tuple[KeptData, Writes]]:
-        keep = wanted[host.name].keep(run)
+        run_dir = wanted[host.name].keep(run)
         reader = NodeReader(host, transport)
-        return list(_read_all(reader, keep, serving)) if keep is not None else []
+        return list(_read_all(reader, run_dir, serving)) if run_dir is not None else []
 
     found = fan_out([node.host for node in wanted.values()], one)
     known = [writes for parts in found.values() if isinstance(parts, list) for _, writes in parts if writes]
@@ -111,33 +111,35 @@ def _looked(survey: Survey, run: str, found: dict[str, tuple[KeptData, ...]]) ->
     def one(node: NodeFacts) -> NodeFacts:
         if node.name not in found:
             return node
-        keeps = tuple(replace(keep, kept=found[node.name]) if keep.run == run else keep for keep in node.keeps)
-        return replace(node, keeps=keeps)
+        run_dirs = tuple(
+            replace(run_dir, kept=found[node.name]) if run_dir.run == run else run_dir for run_dir in node.keeps
+        )
+        return replace(node, keeps=run_dirs)
 
     return replace(survey, nodes=tuple(one(node) for node in survey.nodes))
 
 
-def _parts(keep: RunDir) -> list[str]:
+def _parts(run_dir: RunDir) -> list[str]:
     """Return the paths of the run's directories that may contain a `member` directory."""
     # Data that a reseed staged but never installed may be the last copy of the survivor's data.
-    made = ["work"] if keep.work and keep.pin is not None and keep.pin.method == RESEED else []
-    if keep.booted and not (keep.original or made):
+    made = ["work"] if run_dir.work and run_dir.pin is not None and run_dir.pin.method == RESEED else []
+    if run_dir.booted and not (run_dir.original or made):
         made = ["booted"]  # an undo restored its source, which may have been lost since
-    parts = [posixpath.join(keep.path, part) for part in (*keep.discarded, *keep.withdrawn, *made)]
-    if keep.original:
-        parts.insert(0, posixpath.join(keep.path, "original"))
-    if keep.elsewhere is not None:
-        away = posixpath.dirname(keep.elsewhere)
+    parts = [posixpath.join(run_dir.path, part) for part in (*run_dir.discarded, *run_dir.withdrawn, *made)]
+    if run_dir.original:
+        parts.insert(0, posixpath.join(run_dir.path, "original"))
+    if run_dir.elsewhere is not None:
+        away = posixpath.dirname(run_dir.elsewhere)
         parts += [posixpath.join(away, part) for part in ("withdrawn", "superseded")]
     return parts
 
 
-def _read_all(reader: NodeReader, keep: RunDir, serving: Collection[int]) -> Iterator[tuple[KeptData, Writes]]:
+def _read_all(reader: NodeReader, run_dir: RunDir, serving: Collection[int]) -> Iterator[tuple[KeptData, Writes]]:
     """Yield each of the run's backups on a node, with its latest writes if it belongs to a live cluster."""
-    for path in _parts(keep):
+    for path in _parts(run_dir):
         member = posixpath.join(path, "member")
         files = reader.read(
-            evidence.kept_files(member, posixpath.join(keep.path, f"wal-of-{posixpath.basename(path)}"))
+            evidence.kept_files(member, posixpath.join(run_dir.path, f"wal-of-{posixpath.basename(path)}"))
         )
         if files and not _never_begun(reader, files):  # a directory without etcd's files holds no data
             yield _read(reader, path, files, serving)

@@ -136,8 +136,8 @@ def read_member(
     reader.foresee(live)
     if more:
         asked_of = with_status(fleet, reader, node, more[0], results[1])
-        told = {name: getattr(asked_of, name) for name in ("status", "status_problem", "members", "alarms")}
-        seen = replace(seen, **told)
+        live_facts = {name: getattr(asked_of, name) for name in ("status", "status_problem", "members", "alarms")}
+        seen = replace(seen, **live_facts)
     if listing is None:
         return replace(seen, log_problem=problem)
     if listing.data.forbidden:

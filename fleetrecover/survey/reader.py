@@ -86,8 +86,8 @@ class NodeReader:
             if not result.ok:
                 # Never quote truncated output: it is data, not an error, and may hold a container's environment.
                 cut = result.exit_code == TIMED_OUT or result.exit_code > SIGNALLED
-                said = result.error_text or ("" if cut or probe.command.name in DATA else result.text.strip())
-                reason = _("exit code {exit_code}: {details}", exit_code=result.exit_code, details=_end_of(said))
+                output = result.error_text or ("" if cut or probe.command.name in DATA else result.text.strip())
+                reason = _("exit code {exit_code}: {details}", exit_code=result.exit_code, details=_end_of(output))
                 if result.exit_code == TIMED_OUT:
                     reason += _(" (timed out; {advice})", advice=WAIT_LONGER)
                 raise FormatError(reason, source=probe.command.name)

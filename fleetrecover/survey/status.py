@@ -58,12 +58,12 @@ def _with_a_leader(ctl: Etcdctl) -> tuple[Probe[Any], ...]:
 def probes_after_status(fleet: Fleet, reader: NodeReader, node: NodeFacts, status: Result) -> tuple[Probe[Any], ...]:
     """Return the follow-up probes for a member with this status; empty if it has no leader."""
     asked = status_probe(fleet, node)
-    said = reader.attempt(asked, status)[0] if asked is not None else None
+    endpoint = reader.attempt(asked, status)[0] if asked is not None else None
     container = running_container(fleet, node)
-    if said is None or not said.leader or container is None:
+    if endpoint is None or not endpoint.leader or container is None:
         return ()
     ctl = runtime_of(fleet, node.host).ctl(container)
-    return *_with_a_leader(ctl), *(() if said.calm else (ctl.alarms().after_good(),))
+    return *_with_a_leader(ctl), *(() if endpoint.calm else (ctl.alarms().after_good(),))
 
 
 def when_it_serves(survey: Survey, name: str, version: str) -> tuple[Probe[Any], ...]:
@@ -82,15 +82,15 @@ def with_status(
     fleet: Fleet, reader: NodeReader, node: NodeFacts, asked: Probe[EndpointStatus], result: Result
 ) -> NodeFacts:
     """Add the member's status to the facts, and the results of the `probes_after_status` probes if it has a leader."""
-    said, problem = reader.attempt(asked, result)
+    endpoint, problem = reader.attempt(asked, result)
     container = running_container(fleet, node)
     if result.exit_code == NOT_ACCEPTING:
         problem = Problem(AWAITS_QUORUM, _("etcd accepts no client until it has joined a quorum"))
-    if said is None or container is None:
+    if endpoint is None or container is None:
         return replace(node, status_problem=problem)
     ctl = runtime_of(fleet, node.host).ctl(container)
     healthy, why = False, _("it has no leader")
-    if said.leader:
+    if endpoint.leader:
         reader.foresee(probes_after_status(fleet, reader, node, result))
         [answer] = reader.batch([ctl.health()])
         healthy = bool(reader.attempt(ctl.health(), answer)[0])
@@ -98,22 +98,22 @@ def with_status(
         errors = [line for line in answer.error_text.splitlines() if not line.startswith('{"level"')]
         why = ("\n".join(errors) or answer.error_text)[-200:]
     status = EtcdStatus(
-        version=said.version,
-        member_id=said.header.member_id,
-        cluster_id=said.header.cluster_id,
-        leader_id=said.leader,
-        raft_term=said.raft_term,
-        commit=said.raft_index,
-        revision=said.header.revision,
-        db_size=said.db_size,
-        is_learner=said.is_learner,
+        version=endpoint.version,
+        member_id=endpoint.header.member_id,
+        cluster_id=endpoint.header.cluster_id,
+        leader_id=endpoint.leader,
+        raft_term=endpoint.raft_term,
+        commit=endpoint.raft_index,
+        revision=endpoint.header.revision,
+        db_size=endpoint.db_size,
+        is_learner=endpoint.is_learner,
         healthy=healthy,
         problem=None if healthy else why or None,
     )
     node = replace(node, status=status)
     if not healthy:
         return node
-    listed, *alarms = reader.batch([ctl.members(), *([] if said.calm else [ctl.alarms()])])
+    listed, *alarms = reader.batch([ctl.members(), *([] if endpoint.calm else [ctl.alarms()])])
     members, __ = reader.attempt(ctl.members(), listed)
     raised = reader.attempt(ctl.alarms(), alarms[0])[0] if alarms else ()
     return replace(node, members=live_members(members) if members is not None else None, alarms=raised)

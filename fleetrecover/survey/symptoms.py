@@ -77,10 +77,10 @@ def with_symptoms(fleet: Fleet, reader: NodeReader, node: NodeFacts) -> NodeFact
 def _stops_of_runs(node: NodeFacts) -> int:
     """Return the recent stops that our own runs explain: for each, its outage, its fence and its undo."""
     stops = 0
-    for keep in node.keeps:
-        began = started_at(keep.run)
+    for run_dir in node.keeps:
+        began = started_at(run_dir.run)
         if began is not None and time.time() - began.timestamp() < 2 * WINDOW:
-            stops += 3 if keep.undone else 2
+            stops += 3 if run_dir.undone else 2
     return stops
 
 

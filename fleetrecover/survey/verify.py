@@ -101,7 +101,7 @@ def take_hashes(
         readers[node.name] = NodeReader(node.host, transport, memory.by_the_way(node.name) if memory else {})
     ask = partial(_hash_members, survey, readers)
 
-    revision = max(said.revision for said in survey.serving)
+    revision = max(serving.revision for serving in survey.serving)
     found = ask(revision)
     then = None
     for node, status in zip(survey.healthy, survey.serving, strict=True):
@@ -154,7 +154,7 @@ def _hash_members(survey: Survey, readers: dict[str, NodeReader], revision: int,
 
     hosts = [node.host for node in survey.healthy]
     turns = [hosts]
-    if any(said.db_size > _HASHED_TOGETHER for said in survey.serving):
+    if any(status.db_size > _HASHED_TOGETHER for status in survey.serving):
         turns = [[host] for host in hosts]
     found: _Answers = {}
     for turn in turns:
@@ -169,7 +169,7 @@ def _are_comparable(survey: Survey, found: _Answers) -> bool:
     if _NoHash.COMPACTED in found.values() or len({each.compact_revision for each in hashes}) > 1:
         return False
     # Versions differ in what a compaction keeps, so a mismatch during an upgrade proves nothing.
-    upgrading = len({said.version for said in survey.serving}) > 1
+    upgrading = len({status.version for status in survey.serving}) > 1
     return not upgrading or len({each.hash for each in hashes}) <= 1
 
 

@@ -65,11 +65,14 @@ def _others_removed(survey: Survey) -> bool:
     logs = [node.log for node in survey.nodes if node.log is not None]
     removed = {member for log in logs for member in log.configuration_at_end.removed}
     known = [
-        seat for log in logs for c in (log.configuration, log.configuration_at_end) for seat in members_of(survey, c)
+        cluster_member
+        for log in logs
+        for c in (log.configuration, log.configuration_at_end)
+        for cluster_member in members_of(survey, c)
     ]
     by_address = _known_by_address(survey)
-    placed = {seat.id for seat in known if seat.host is not None or by_address}
-    live_on = {(seat.host, seat.id) for seat in known if seat.host is not None}
+    placed = {cluster_member.id for cluster_member in known if cluster_member.host is not None or by_address}
+    live_on = {(cluster_member.host, cluster_member.id) for cluster_member in known if cluster_member.host is not None}
     others = {host for host, _ in live_on}
     here = [(node.name, node.log.node_id) for node in survey.nodes if node.log is not None]
     return not removed <= {

@@ -448,7 +448,7 @@ def _why(chosen: Candidate, evidence: Sequence[Candidate]) -> str:
     others = [candidate for candidate in evidence if candidate.host != chosen.host]
     if not others:
         return _("{own}; it is the only readable WAL", own=own)
-    told = joined(
+    comparison = joined(
         ", ",
         (
             _(
@@ -460,7 +460,7 @@ def _why(chosen: Candidate, evidence: Sequence[Candidate]) -> str:
             for other in others
         ),
     )
-    return formatted("{}; {}", own, told)
+    return formatted("{}; {}", own, comparison)
 
 
 def _loses(chosen: Candidate, best: Candidate, complete: bool) -> str:
@@ -470,7 +470,7 @@ def _loses(chosen: Candidate, best: Candidate, complete: bool) -> str:
     common = agreement.differ_from - 1 if agreement.differ_from is not None else chosen.log.last.index
     lost = best.log.last.index - common
     sure = max(0, best.log.commit - common)
-    told = _(
+    loss = _(
         "{best_host} has {entries} that {chosen_host} does not have (index {common} to {index}); ",
         best_host=best.host,
         entries=counted(lost, "log entry"),
@@ -478,7 +478,7 @@ def _loses(chosen: Candidate, best: Candidate, complete: bool) -> str:
         common=common + 1,
         index=best.log.last.index,
     )
-    return told + (
+    return loss + (
         _("none of them was acknowledged")
         if complete
         else ngettext(

@@ -83,13 +83,13 @@ def _unproven_source(node: NodeFacts) -> RunManifest | None:
     """
     unproven_run_open = any(each.pin is not None and each.pin.bump != 0 for each in node.open_keeps())
     for run_dir in node.keeps:
-        pin = run_dir.pin
-        if pin is not None and pin.kind == Remedy.RESET and pin.bump != 0:
-            replaced = (run_dir.original or run_dir.no_data) and not pin.chose(node.name)
+        manifest = run_dir.pin
+        if manifest is not None and manifest.kind == Remedy.RESET and manifest.bump != 0:
+            replaced = (run_dir.original or run_dir.no_data) and not manifest.chose(node.name)
             # A later run closes an unfinished one during its fence. Unlike a normal finish, that records no proof.
             superseded = unproven_run_open and run_dir.finished and run_dir.noted is None
             if run_dir.stale or superseded or (replaced and not run_dir.closed):
-                return pin
+                return manifest
     return None
 
 

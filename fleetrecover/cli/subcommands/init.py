@@ -129,9 +129,9 @@ def _without_scheme(origin: str) -> tuple[str, bool]:
 def not_reached(origin: str, node: NodeFacts) -> Undetermined:
     """Return the error for a node that could not be surveyed, with the same message and hint as in `diagnose`."""
     problem = node.problem
-    said = without_host(node.name, problem.message) if problem else _("it could not be queried")
+    reason = without_host(node.name, problem.message) if problem else _("it could not be queried")
     return Undetermined(
-        formatted("{}: {}", origin, said),
+        formatted("{}: {}", origin, reason),
         hint=(problem.hint if problem else None) or _("check that `ssh` can reach it"),
     )
 

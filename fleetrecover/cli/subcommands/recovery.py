@@ -107,10 +107,10 @@ def diagnose(
     from fleetrecover.snapshots.advice import advised
 
     with open_fleet() as (fleet, transport):
-        found, wish = survey_for(
+        found, options = survey_for(
             fleet, transport, recover_options(dead, survivor, base=base, accept_damage=accept_damage)
         )
-        diagnosis = concluded(found, judge(found, wish), transport, wish).diagnosis
+        diagnosis = concluded(found, judge(found, options), transport, options).diagnosis
         diagnosis = advised(fleet, transport, found, diagnosis)
         trials = tried(found, diagnosis, transport) if trial else []
     if settings.by_hand is not None and diagnosis.cause is not None:
@@ -185,7 +185,7 @@ def plan(
     from fleetrecover.flows.losses import losses_of_choice
     from fleetrecover.flows.observe import look
 
-    wish = recover_options(
+    options = recover_options(
         dead,
         survivor,
         work_dir,
@@ -201,12 +201,14 @@ def plan(
     if origin is not None:
         from fleetrecover.cli.offline import plan_file
 
-        found, diagnosis, made = plan_file(origin, wish)
+        found, diagnosis, made = plan_file(origin, options)
     else:
         with open_fleet() as (fleet, transport), _repeating("plan", survivor):
-            found, diagnosis, made = look(environment(fleet, transport, None), wish)
+            found, diagnosis, made = look(environment(fleet, transport, None), options)
             if made is not None and not made.resumed:
-                made = replace(made, lost_objects=losses_of_choice(found, transport, diagnosis.choice, wish.survivor))
+                made = replace(
+                    made, lost_objects=losses_of_choice(found, transport, diagnosis.choice, options.survivor)
+                )
     if made is None:
         _print_empty_plan(found, diagnosis)
     else:
@@ -306,7 +308,7 @@ def recover(
         if method == "auto":
             method = agreed.method or method  # the method is part of the confirmed plan
         writable_first = writable_first or agreed.writable_first
-    wish = recover_options(
+    options = recover_options(
         dead,
         survivor,
         work_dir,
@@ -319,7 +321,7 @@ def recover(
         image=image,
         bump_revision=bump_revision,
     )
-    _recover(wish, agreed, yes)
+    _recover(options, agreed, yes)
 
 
 def _saved_plan(path: Path) -> SavedPlan:
@@ -328,7 +330,7 @@ def _saved_plan(path: Path) -> SavedPlan:
     return read_plan(path)
 
 
-def _recover(wish: RecoverOptions, agreed: SavedPlan | None, yes: str | None) -> None:
+def _recover(options: RecoverOptions, agreed: SavedPlan | None, yes: str | None) -> None:
     with open_fleet() as (fleet, transport):
         from fleetrecover.survey.collect import begin_survey
         from fleetrecover.survey.reader import ReadCache
@@ -340,7 +342,7 @@ def _recover(wish: RecoverOptions, agreed: SavedPlan | None, yes: str | None) ->
         from fleetrecover.records.documents import report_document
         from fleetrecover.report.console import print_report
 
-        report = run(environment(fleet, transport, yes, memory=memory), wish, agreed=agreed)
+        report = run(environment(fleet, transport, yes, memory=memory), options, agreed=agreed)
     if settings.json:
         print_json(report_document(report))
     else:
@@ -358,14 +360,14 @@ def verify() -> None:
     from fleetrecover.report.console import print_verified
 
     with open_fleet() as (fleet, transport):
-        found, wish = survey_for(fleet, transport, RecoverOptions())
-        told = concluded(found, judge(found, wish), transport, wish)
+        found, options = survey_for(fleet, transport, RecoverOptions())
+        conclusion = concluded(found, judge(found, options), transport, options)
     if settings.json:
-        rest = {"cluster": fleet.cluster, "verdict": told.verdict.value, "missing": list(told.missing)}
-        print_json(judgement_document(told.judgement) | rest | {"next": told.next})
+        rest = {"cluster": fleet.cluster, "verdict": conclusion.verdict.value, "missing": list(conclusion.missing)}
+        print_json(judgement_document(conclusion.judgement) | rest | {"next": conclusion.next})
     else:
-        print_verified(settings.out, told, whole=settings.verbose)
-    raise typer.Exit(told.exit_code)
+        print_verified(settings.out, conclusion, whole=settings.verbose)
+    raise typer.Exit(conclusion.exit_code)
 
 
 @app.command(hidden=True)
@@ -384,13 +386,13 @@ def step(
     from fleetrecover.report.tables import prose
     from fleetrecover.steps import Stage
 
-    told = ""
+    result_text = ""
     done: list[str] = []
 
     def confirm(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
-        nonlocal told
+        nonlocal result_text
         chosen, __ = ready(plan, task, host)
-        told = what_next(plan, chosen, settings.by_hand or "")
+        result_text = what_next(plan, chosen, settings.by_hand or "")
         if not chosen:
             return
         done[:] = named(chosen)
@@ -409,8 +411,10 @@ def step(
         from fleetrecover.records.documents import outcome_document
 
         steps = [outcome_document(outcome) for outcome in outcomes]
-        print_json({"schema": 1, "task": task, "steps": steps, "next": told})
+        print_json({"schema": 1, "task": task, "steps": steps, "next": result_text})
     elif not done:
-        prose(settings.out, _("{task}: not needed; {details}", task=task, details=told))
+        prose(settings.out, _("{task}: not needed; {details}", task=task, details=result_text))
     else:
-        prose(settings.out, _("{task}: done on {done}; {details}", task=task, done=", ".join(done), details=told))
+        prose(
+            settings.out, _("{task}: done on {done}; {details}", task=task, done=", ".join(done), details=result_text)
+        )

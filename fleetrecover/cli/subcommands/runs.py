@@ -97,11 +97,11 @@ def clean(
     accepted = _accepted(accept_loss)
     with open_fleet() as (fleet, transport):
         runs = [wanted] if wanted else _closed(fleet, transport, accepted)
-        means = _means(fleet, transport, yes, of=runs, dry_run=dry_run, as_list=not wanted)
+        env = _means(fleet, transport, yes, of=runs, dry_run=dry_run, as_list=not wanted)
         done: list[Any] = []
         for each in runs:
             with _after(done, each):
-                done.append(work(means, each, accepted))
+                done.append(work(env, each, accepted))
     if settings.json:
         print_json(_document(done[0]) if wanted else {"schema": 1, "runs": [_document(each) for each in done]})
         return
@@ -174,27 +174,27 @@ def report(
     from fleetrecover.util.run_names import LAST
 
     journal = find_run(_one(run, LAST if last else None, "--last"))
-    told = timeline.tell(journal.stem, journal.parent.name, read_events(journal, translatable=True))
+    story = timeline.tell(journal.stem, journal.parent.name, read_events(journal, translatable=True))
     for path, text in ((html, render), (markdown, ticket.render)):
         if path is not None:
-            write_private(path, text(told))
+            write_private(path, text(story))
             say(_("written to {path}", path=path))
     if settings.json:
-        print_json(timeline.document(told))
+        print_json(timeline.document(story))
     elif html is None and markdown is None:
-        print_story(settings.out, told)
+        print_story(settings.out, story)
 
 
-def _accepted(told: str | None) -> Any:
+def _accepted(argument: str | None) -> Any:
     """Parse `--accept-loss`. Raises UsageError."""
     from fleetrecover.planning.clean import AcceptedLoss
 
-    if told is None:
+    if argument is None:
         return AcceptedLoss()
-    count = "0" if told == "unknown" else told.removesuffix(",unknown")
+    count = "0" if argument == "unknown" else argument.removesuffix(",unknown")
     if count.isascii() and count.isdigit():
-        return AcceptedLoss(int(count), unknown=count != told)
-    raise UsageError(_("--accept-loss {details}: give a number of revisions, or the word unknown", details=told))
+        return AcceptedLoss(int(count), unknown=count != argument)
+    raise UsageError(_("--accept-loss {details}: give a number of revisions, or the word unknown", details=argument))
 
 
 def _means(

@@ -194,16 +194,16 @@ def restore(
             planned(plan)
             ask(fleet.cluster, yes)
 
-        means = RestoreEnvironment(fleet, transport, settings.events(fleet), confirm, progress)
+        env = RestoreEnvironment(fleet, transport, settings.events(fleet), confirm, progress)
         if dry_run:
-            survey, plan = preview(means, wanted)
+            survey, plan = preview(env, wanted)
             if settings.json:
                 print_json(preview_document(survey, plan))
             else:
                 print_restore_plan(settings.out, survey, plan, commands=settings.verbose)
             say(_("Dry run: nothing was changed."))
             return
-        report = run(means, wanted)
+        report = run(env, wanted)
     if settings.json:
         print_json(restored_document(fleet.cluster, report))
     else:

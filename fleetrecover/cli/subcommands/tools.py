@@ -55,12 +55,12 @@ def run_config(
         )
     if run := set_aside_by(found.name):
         own = found.name.partition(KEPT_INFIX)[0]
-        told = _(
+        notice = _(
             "run {run} has fenced it: its original name is {own}, and the run restores its restart policy at the end",
             run=run,
             own=own,
         )
-        prose(settings.err, told)
+        prose(settings.err, notice)
 
 
 @app.command()

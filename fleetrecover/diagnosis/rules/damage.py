@@ -165,13 +165,13 @@ def undecided_content(survey: Survey) -> Finding | None:
         return _OWN_WRITES.on(None, detail=detail, advice=hash_mismatch_advice(survey, compared))
     # With fewer than two hashes nothing is known to differ, unless the revisions do.
     known = [found for found in survey.content_hashes.values() if found is not None]
-    if survey.same_content or (len(set(known)) < 2 and len({said.revision for said in survey.serving}) < 2):
+    if survey.same_content or (len(set(known)) < 2 and len({status.revision for status in survey.serving}) < 2):
         return None
     hashes = [
-        Message("{node} has hash {hash} at revision {revision}", node=node.name, hash=found, revision=said.revision)
+        Message("{node} has hash {hash} at revision {revision}", node=node.name, hash=found, revision=status.revision)
         if (found := survey.content_hashes.get(node.name)) is not None
-        else Message("{node} is at revision {revision}", node=node.name, revision=said.revision)
-        for node, said in zip(survey.healthy, survey.serving, strict=True)
+        else Message("{node} is at revision {revision}", node=node.name, revision=status.revision)
+        for node, status in zip(survey.healthy, survey.serving, strict=True)
     ]
     choose = recover_from("NAME")
     return CONTENTS_DIFFER.on(None, hashes=joined(", ", hashes), choose=choose) if known else None

@@ -184,14 +184,16 @@ def _sides(survey: Survey, one: NodeFacts, other: NodeFacts) -> tuple[History, .
 
 def _copy_away(survey: Survey, one: NodeFacts, other: NodeFacts) -> str:
     """Return the advice that names the real member, if that can be decided, and moves every copy of its data away."""
-    keeps, why = _member_of(one, other)
-    if keeps is not None:
-        copies = [node for node in survey.nodes if node is not keeps and (node in (one, other) or _copied(keeps, node))]
+    staying, why = _member_of(one, other)
+    if staying is not None:
+        copies = [
+            node for node in survey.nodes if node is not staying and (node in (one, other) or _copied(staying, node))
+        ]
         lines = on_hosts(survey.fleet, [(node.host, move_away(survey, node, "copy")) for node in copies])
         typed = ", ".join(f"`{line}`" for line in lines)
         return _(
             "{backups} {reason}. Move the copy away: {commands}, then run the same command again",
-            backups=keeps.name,
+            backups=staying.name,
             reason=why,
             commands=typed,
         )
@@ -211,20 +213,20 @@ def _member_of(one: NodeFacts, other: NodeFacts) -> tuple[NodeFacts | None, str]
     It is never the one with less data: the member's own disk may have been wiped and have bootstrapped a new cluster.
     """
     ahead = _ahead(one, other)
-    for keeps, leaves in ((one, other), (other, one)):
-        at_home = _at_home(keeps) and not _at_home(leaves)
-        if leaves is not ahead and not leaves.healthy and (keeps.healthy or at_home):
-            return keeps, _("is healthy") if keeps.healthy else _("is at the member's peer URL")
+    for staying, leaves in ((one, other), (other, one)):
+        at_home = _at_home(staying) and not _at_home(leaves)
+        if leaves is not ahead and not leaves.healthy and (staying.healthy or at_home):
+            return staying, _("is healthy") if staying.healthy else _("is at the member's peer URL")
     if one.log is not None and other.log is not None and not (one.healthy or other.healthy):
         return other if ahead is other else one, _("has at least as much data as the other")
     return None, ""
 
 
-def _copied(keeps: NodeFacts, node: NodeFacts) -> bool:
+def _copied(staying: NodeFacts, node: NodeFacts) -> bool:
     """Return whether `node` is another machine with a copy of the same history of this member."""
-    if not _equal(keeps, node, _member) or _equal(keeps, node, _boot) or _moved_away(node):
+    if not _equal(staying, node, _member) or _equal(staying, node, _boot) or _moved_away(node):
         return False
-    return not _of_two_histories(keeps, node) and _member_of(keeps, node)[0] is keeps
+    return not _of_two_histories(staying, node) and _member_of(staying, node)[0] is staying
 
 
 def _of_two_histories(one: NodeFacts, other: NodeFacts) -> bool:

@@ -78,7 +78,7 @@ OTHER_QUORUM = SPLIT_BRAIN.variant(
 
 def other_quorum(survey: Survey, known: Sequence[ClusterMember]) -> Finding | None:
     """Return a finding if a node outside the available cluster reports another leader, so that a second quorum may exist."""
-    members = {seat.id for seat in known}
+    members = {member.id for member in known}
     leaders = leading(survey)
     for node in survey.nodes:
         status = node.status
@@ -111,13 +111,13 @@ def leader_finding(survey: Survey, known: Sequence[ClusterMember]) -> Finding | 
     first = nodes[0]
     assert first.status is not None
     leader = first.status.leader_id
-    seat = next((seat for seat in known if seat.id == leader), None)
+    member = next((member for member in known if member.id == leader), None)
     problem = next((node.status.problem for node in nodes if node.status and node.status.problem), None)
     return LEADER_WITHOUT_READS.on(
         first.name,
         len(nodes),
         followers=", ".join(node.name for node in nodes),
-        name=seat.label if seat is not None else _("member {member}", member=hex_id(leader)),
+        name=member.label if member is not None else _("member {member}", member=hex_id(leader)),
         problem=problem or _("no answer in time"),
         stop=to_stop(survey, first),
     )
@@ -172,23 +172,23 @@ def membership_findings(
     """Compare the member list of an available cluster with the inventory."""
     found: list[Finding] = []
     healthy = {node.name for node in live}
-    member_hosts = {seat.host for seat in known}
+    member_hosts = {member.host for member in known}
     nowhere = displaced(survey, known, wish.dead)
-    for seat in known:
-        unreachable = unreachable_member_finding(survey, seat, wish.dead)
-        if seat in nowhere:
-            found.append(MEMBER_DISPLACED.on(None, member=seat.called, urls=", ".join(seat.peer_urls)))
+    for member in known:
+        unreachable = unreachable_member_finding(survey, member, wish.dead)
+        if member in nowhere:
+            found.append(MEMBER_DISPLACED.on(None, member=member.called, urls=", ".join(member.peer_urls)))
         elif unreachable is not None:
             found.append(unreachable)
-        elif seat.host is None:
-            found.append(MEMBER_GONE.on(None, member=seat.called))
-        elif not seat.name:
-            found.append(MEMBER_UNSTARTED.on(seat.host, member=seat.label))
-        elif seat.host not in healthy and not is_following_learner(survey.node(seat.host), seat):
-            declared = _BEYOND_REPAIR if has_lasting_cause(survey.node(seat.host)) else MEMBER_UNHEALTHY
-            found.append(declared.on(seat.host, member=seat.called))
-        elif seat.learner:
-            found.append(STILL_LEARNER.on(seat.host, member=seat.label))
+        elif member.host is None:
+            found.append(MEMBER_GONE.on(None, member=member.called))
+        elif not member.name:
+            found.append(MEMBER_UNSTARTED.on(member.host, member=member.label))
+        elif member.host not in healthy and not is_following_learner(survey.node(member.host), member):
+            declared = _BEYOND_REPAIR if has_lasting_cause(survey.node(member.host)) else MEMBER_UNHEALTHY
+            found.append(declared.on(member.host, member=member.called))
+        elif member.learner:
+            found.append(STILL_LEARNER.on(member.host, member=member.label))
     found += [misplaced_finding(survey, one) for one in misplaced(survey, known)]
     for node in survey.nodes if known else ():
         if node.name not in member_hosts and node.name not in wish.dead:
@@ -217,7 +217,7 @@ def returned_findings(survey: Survey, wish: RecoverOptions, known: Sequence[Clus
     """Report removed members that have come back with their old data."""
     if not known:
         return []
-    back = returned_members(survey, frozenset(seat.id for seat in known), wish.dead)
+    back = returned_members(survey, frozenset(member.id for member in known), wish.dead)
     able = old_quorum(back)
     return [
         (OLD_QUORUM_RETURNED if one.node in able else MEMBER_RETURNED).on(
@@ -235,7 +235,7 @@ def _alarm_findings(survey: Survey, known: Sequence[ClusterMember]) -> list[Find
     asked = next((node for node in survey.nodes if node.alarms), None)
     if asked is None:
         return []
-    names = {hex_id(seat.id): seat.label for seat in known}
+    names = {hex_id(cluster_member.id): cluster_member.label for cluster_member in known}
     by_kind: dict[str, list[str]] = {}
     for alarm in sorted({alarm for node in survey.nodes for alarm in node.alarms or ()}):
         kind, _, member = alarm.partition(" ")

@@ -215,11 +215,15 @@ def _denies_access(node: NodeFacts) -> bool:
 def disconnected_voter_advice(survey: Survey, listed: Sequence[Member]) -> str:
     """Return the advice for etcd refusing a new member while a voter is disconnected, or "" if all are reachable."""
     found = locate_members(survey, tuple(listed), frozenset(member.id for member in listed if member.learner))
-    away = [seat for seat in voting(found) if seat.host is None or not survey.node(seat.host).accessible]
+    away = [
+        cluster_member
+        for cluster_member in voting(found)
+        if cluster_member.host is None or not survey.node(cluster_member.host).accessible
+    ]
     if not away:
         return ""
-    names = joined(_(" and "), (seat.label for seat in away))
-    gone = Again("recover", frozenset()).with_dead(dead_argument_for(survey, seat) for seat in away)
+    names = joined(_(" and "), (cluster_member.label for cluster_member in away))
+    gone = Again("recover", frozenset()).with_dead(dead_argument_for(survey, cluster_member) for cluster_member in away)
     return ngettext(
         "etcd accepts no new member until every voter is connected, and {names} is unreachable: bring {names} back; "
         "or, if gone for good and powered off: {gone}",
@@ -279,14 +283,14 @@ def _host(survey: Survey, label: str, found: ClusterMember | NodeFacts | None) -
 def cause(survey: Survey, node: NodeFacts) -> str:
     """Return why we cannot stop etcd on a node, without the node's name."""
     if node.reachable:
-        said = without_host(node.name, node.cli_problem.message) if node.cli_problem else _("no answer")
+        reason = without_host(node.name, node.cli_problem.message) if node.cli_problem else _("no answer")
         return _(
             "SSH works, but `{cli}` is not responding: {details}",
             cli=runtime_of(survey.fleet, node.host).cli,
-            details=said,
+            details=reason,
         )
-    said = node.problem.message if node.problem else _("cannot be reached")
-    return without_host(node.name, said)
+    reason = node.problem.message if node.problem else _("cannot be reached")
+    return without_host(node.name, reason)
 
 
 @dataclass(frozen=True)
@@ -352,21 +356,21 @@ def _advice(
 ) -> str:
     alive = [node for node in hosts if ssh_responds(node)]
     silent = [node for node in hosts if not ssh_responds(node)]
-    told = list(dict.fromkeys(_restore_access(survey, node) for node in alive))
+    remedies = list(dict.fromkeys(_restore_access(survey, node) for node in alive))
     if silent and not any(ssh_responds(node) for node in survey.nodes):
         hints = dict.fromkeys(node.problem.hint for node in silent if node.problem and node.problem.hint)
-        told.append(
+        remedies.append(
             _(
                 "no host responds, so check this machine first (network, gateway, DNS, firewall): {hints}",
                 hints=joined("; ", hints) or _("`fleetrecover survey` shows what was tried"),
             )
         )
-        return joined("; ", told)
+        return joined("; ", remedies)
     words = [_word(survey, label, of.get(label)) for label in labels if _nobody_answers(label, of.get(label), alive)]
     if words:
         names = joined(", ", (label for label in labels if _nobody_answers(label, of.get(label), alive)))
-        told.append(_advice_for_silent(survey, names, again.with_dead(words), has_hosts=bool(hosts)))
-    return joined("; ", told)
+        remedies.append(_advice_for_silent(survey, names, again.with_dead(words), has_hosts=bool(hosts)))
+    return joined("; ", remedies)
 
 
 def _nobody_answers(label: str, found: ClusterMember | NodeFacts | None, alive: Sequence[NodeFacts]) -> bool:
@@ -430,7 +434,9 @@ def validate_options(survey: Survey, wish: RecoverOptions, known: Sequence[Clust
     If no member is known, every name is accepted for `--dead`.
     """
     hosts = {node.name for node in survey.nodes}
-    members = {seat.name for seat in known if seat.name} | {hex_id(seat.id) for seat in known}
+    members = {cluster_member.name for cluster_member in known if cluster_member.name} | {
+        hex_id(cluster_member.id) for cluster_member in known
+    }
     unknown = wish.dead - hosts - members - {member for __, member in wish.meant} if members else ()
     for name in sorted(unknown):
         raise InputError(
@@ -460,12 +466,12 @@ def refuse_living_dead(survey: Survey, wish: RecoverOptions) -> None:
     alive = dead_but_responding(survey, wish)
     if not alive or wish.survivor in resolved(survey, wish).dead:
         return  # `check_wish` refuses a survivor that is also declared dead
-    told = joined("; ", (_signs_of_life(survey, node, wish) for node in alive))
+    evidence = joined("; ", (_signs_of_life(survey, node, wish) for node in alive))
     stands_for = dict(resolved(survey, wish).spelt)
     typed = [word for node in alive for word in sorted(wish.dead) if stands_for.get(word, word) == node.name]
     words = " ".join(f"--dead {word}" for word in typed)
     raise Refused.unchanged(
-        _("{details}; --dead is for hosts that are powered off", details=told),
+        _("{details}; --dead is for hosts that are powered off", details=evidence),
         hint=_(
             "leave {text} out: {alive}",
             text=words,
@@ -474,7 +480,7 @@ def refuse_living_dead(survey: Survey, wish: RecoverOptions) -> None:
     )
 
 
-def _signs_of_life(survey: Survey, node: NodeFacts, wish: RecoverOptions) -> str:
+def _signs_of_life(survey: Survey, node: NodeFacts, options: RecoverOptions) -> str:
     if node.healthy:
         return _("{node} responds to SSH, and its etcd is healthy", node=node.name)
     if node.problem is not None and node.problem.kind in _NOT_ABOUT_LOGIN:
@@ -495,18 +501,18 @@ def _signs_of_life(survey: Survey, node: NodeFacts, wish: RecoverOptions) -> str
             engine=hand.engine,
             message=_message(node, node.cli_problem),
         )
-    return _("{node} responds to SSH{lead}", node=node.name, lead=_lead(survey, node, wish))
+    return _("{node} responds to SSH{lead}", node=node.name, lead=_lead(survey, node, options))
 
 
 def _message(node: NodeFacts, problem: Problem | None) -> str:
     return without_host(node.name, problem.message) if problem is not None else _("no answer")
 
 
-def _lead(survey: Survey, node: NodeFacts, wish: RecoverOptions) -> str:
+def _lead(survey: Survey, node: NodeFacts, options: RecoverOptions) -> str:
     """Describe how far a node's WAL is ahead of all others. Return "" if it is not ahead or cannot be read."""
     if node.log is None:
         return ""
-    dead = resolved(survey, wish).dead
+    dead = resolved(survey, options).dead
     ends = [(other.log.last, other.name) for other in survey.nodes if other.log is not None and other.name not in dead]
     best = max(ends, default=None)
     if best is None:

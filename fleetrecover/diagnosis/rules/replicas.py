@@ -61,8 +61,8 @@ def discarding_databases(survey: Survey, wish: RecoverOptions, choice: Choice) -
     return replace(choice, proof=ProofKind.BEST, overridden=True, loses=loses)
 
 
-def _databases_ahead(survey: Survey, wish: RecoverOptions, source: NodeFacts) -> list[NodeFacts]:
-    unread = _unread_disk(survey, wish)
+def _databases_ahead(survey: Survey, options: RecoverOptions, source: NodeFacts) -> list[NodeFacts]:
+    unread = _unread_disk(survey, options)
     return [node for node in unread if compare(Replica.on_disk(node), Replica.of(source), by=By.DATABASE).ahead]
 
 
@@ -96,12 +96,12 @@ def _kept_by_a_run(survey: Survey, source: NodeFacts) -> Finding | None:
     )
 
 
-def _unread_disk(survey: Survey, wish: RecoverOptions) -> list[NodeFacts]:
+def _unread_disk(survey: Survey, options: RecoverOptions) -> list[NodeFacts]:
     """Return the nodes with a readable database whose WAL is unreadable, or ends before the applied index."""
     return [
         n
         for n in survey.nodes
-        if n.db is not None and n.name not in wish.dead and (n.log is None or Replica.of(n).db_ahead_of_log)
+        if n.db is not None and n.name not in options.dead and (n.log is None or Replica.of(n).db_ahead_of_log)
     ]
 
 
@@ -200,8 +200,8 @@ def _of_run(node: NodeFacts, source: NodeFacts, run: ActiveRun) -> bool:
 
 
 def _full(node: NodeFacts, source: NodeFacts, run: ActiveRun) -> bool:
-    keep = node.keep(run.run)
-    settled = keep is not None and bool(keep.original)
+    run_dir = node.keep(run.run)
+    settled = run_dir is not None and bool(run_dir.original)
     if settled or _of_run(node, source, run) or node.log is None or source.log is None or Replica.of(node).is_empty:
         return False
     if node.log.cluster_id != source.log.cluster_id:

@@ -78,8 +78,8 @@ def stale_findings(survey: Survey) -> list[Finding]:
     found = []
     for each in runs_of(survey):
         if each.is_stale:
-            run, pin = each.id, each.manifests[0]
-            found.append(RUN_OBSOLETE.on(pin.survivor, run=run))
+            run, manifest = each.id, each.manifests[0]
+            found.append(RUN_OBSOLETE.on(manifest.survivor, run=run))
     return found
 
 

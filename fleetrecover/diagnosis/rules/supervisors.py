@@ -104,7 +104,7 @@ UNIT_STILL_HELD = FindingType(
 
 def _left_held(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report units that are still kept from starting by a run that has finished or never began."""
-    open_runs = {keep.run for keep in node.open_keeps()}
+    open_runs = {run_dir.run for run_dir in node.open_keeps()}
     for starter in node.starters:
         if starter.held_by and starter.held_by not in open_runs:
             release = manual.release_unit(starter.name, start=starter.was_active and not starter.active)

@@ -51,8 +51,8 @@ def slow_disk_finding(nodes: Sequence[NodeFacts]) -> Finding | None:
         measured.append(
             _("flushes took up to {seconds:.1f} s in the last {minutes} minutes", seconds=max(stalls), minutes=_MINUTES)
         )
-    if means := [node.flush_times.mean for node in slow if node.flush_times is not None]:
-        measured.append(_("a flush takes {milliseconds:,.0f} ms on average", milliseconds=1000 * max(means)))
+    if averages := [node.flush_times.mean for node in slow if node.flush_times is not None]:
+        measured.append(_("a flush takes {milliseconds:,.0f} ms on average", milliseconds=1000 * max(averages)))
     return (SLOW_DISK if suffering else _SLOW_DISK_NOTE).on(
         slow[0].name if len(slow) == 1 else None,
         hosts=", ".join(node.name for node in slow),

@@ -106,8 +106,8 @@ def upgrade_findings(survey: Survey) -> list[Finding]:
         return []
     forgets = version < PROMOTES and any(node.status for node in survey.nodes)
     found = {node.name: differences(node.log, node.db, forgets) for node in survey.nodes if node.log and node.db}
-    told = [finding for kind in KINDS if (finding := _finding(kind, found, survey, version)) is not None]
-    return [*told, *_left_of_v2(survey, version)]
+    findings = [finding for kind in KINDS if (finding := _finding(kind, found, survey, version)) is not None]
+    return [*findings, *_left_of_v2(survey, version)]
 
 
 V2_KEYS_LEFT = FindingType(
@@ -305,8 +305,8 @@ def recheck_for_survivor(
     kept = [each for each in found if each.code != IMAGE_VERSION.code or not written]
     logs = [source.log] if source.log is not None else []
     images = list(_images(survey, written, lambda _: logs)) if written else []
-    told = {each.node for each in images}
-    older = (each for each in _joiners(survey, source, written) if joins and each.node not in {*told, *dead})
+    reported_hosts = {each.node for each in images}
+    older = (each for each in _joiners(survey, source, written) if joins and each.node not in {*reported_hosts, *dead})
     return [*kept, *(each for each in images if each.node not in dead), *older]
 
 

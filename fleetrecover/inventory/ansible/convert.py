@@ -138,13 +138,13 @@ class _Host:
         return text
 
     def _of_variable(self, match: re.Match[str]) -> str:
-        told = {
+        magic_variables = {
             "inventory_hostname": self.name,
             "inventory_hostname_short": self.name.split(".")[0],
             "inventory_dir": str(self.source.absolute() if self.source.is_dir() else self.source.absolute().parent),
             "inventory_file": str(self.source.absolute()),
         }
-        value = self.variables.get(match[1], told.get(match[1]))
+        value = self.variables.get(match[1], magic_variables.get(match[1]))
         return (
             str(value) if isinstance(value, str | int) and not secret(value) else match[0].replace("{{", "{{ ").strip()
         )
@@ -157,27 +157,27 @@ def from_groups(
     names = _members(groups, group, source)
     hosts = [_Host(source, name, groups.variables_of(name)) for name in names]
     bastion = _bastion(groups, source)
-    told: list[str] = [_("from the Ansible inventory {source}", source=source.name), *notes]
+    remarks: list[str] = [_("from the Ansible inventory {source}", source=source.name), *notes]
     taken: set[str] = set()
     rows = [
         replace(_row(host, unique_name(host.name, taken), bastion), runtime=_runtime(host, groups)) for host in hosts
     ]
-    told += _odd_groups(groups)
-    told += _odd_variables(hosts)
+    remarks += _odd_groups(groups)
+    remarks += _odd_variables(hosts)
     sudo = [host.name for host in hosts if host.yes("ansible_become")]
-    told += _collected(host.notes + (_become_notes(host) if host.name in sudo else []) for host in hosts)
+    remarks += _collected(host.notes + (_become_notes(host) if host.name in sudo else []) for host in hosts)
     if sudo and len(sudo) < len(hosts):
-        told.append(
+        remarks.append(
             _("sudo in hosts.toml applies to all hosts, but Ansible uses it only for {sudo}", sudo=", ".join(sudo))
         )
-    told += bastion.notes if bastion else []
-    told += [note for host, row in zip(hosts, rows, strict=True) for note in renamed(host.name, row.name)]
+    remarks += bastion.notes if bastion else []
+    remarks += [note for host, row in zip(hosts, rows, strict=True) for note in renamed(host.name, row.name)]
     called, changed = cluster_name(cluster or text_of(hosts[0].variables.get("cluster_name")), "etcd")
     return Draft(
         called,
         tuple(rows),
         ssh={"sudo": True} if sudo else {},
-        notes=(*told, *changed),
+        notes=(*remarks, *changed),
     )
 
 
@@ -185,9 +185,9 @@ def _odd_variables(hosts: Iterable[_Host]) -> list[str]:
     """Report likely misspellings of the relevant variables, each with the hosts that have it."""
     having: dict[str, list[str]] = {}
     for host in hosts:
-        for told in near_words(host.variables, MATTERS, ANSIBLES_OWN, _("not an Ansible variable")):
-            having.setdefault(told, []).append(host.name)
-    return [formatted("{}: {}", ", ".join(names), told) for told, names in having.items()]
+        for warning in near_words(host.variables, MATTERS, ANSIBLES_OWN, _("not an Ansible variable")):
+            having.setdefault(warning, []).append(host.name)
+    return [formatted("{}: {}", ", ".join(names), warning) for warning, names in having.items()]
 
 
 def _odd_groups(groups: Groups) -> list[str]:

@@ -176,9 +176,9 @@ def _read_variables(base: Path, groups: Groups) -> list[str]:
                     raise InputError(
                         _("{folder} has more than {most_files} files", folder=folder, most_files=MOST_FILES)
                     )
-                found, told = _variables(path)
+                found, remarks = _variables(path)
                 target.update(found)
-                notes += told
+                notes += remarks
     return notes
 
 

@@ -27,7 +27,7 @@ def installed() -> str | None:
 def ask(program: str, inventory: Path) -> Groups:
     """Return the groups and host variables as Ansible sees them. Raises InputError with Ansible's message."""
     done = _list_inventory(program, inventory)
-    said = done.stderr.decode("utf-8", "replace").strip()
+    stderr = done.stderr.decode("utf-8", "replace").strip()
     if done.returncode != 0:
         named = _("Ansible recognises YAML by the file name. Rename the file to {stem}.yml", stem=inventory.stem)
         hint = named if _is_yaml(inventory) else None
@@ -36,7 +36,7 @@ def ask(program: str, inventory: Path) -> Groups:
                 "{inventory}: {tool} rejected the file: {output}",
                 inventory=inventory,
                 tool=TOOL,
-                output=_last_words(said),
+                output=_last_words(stderr),
             ),
             hint=hint,
         )
@@ -113,8 +113,8 @@ def _is_yaml(inventory: Path) -> bool:
     return first == "---" or first.endswith(":")
 
 
-def _last_words(said: str) -> str:
+def _last_words(stderr: str) -> str:
     """Extract the error from Ansible's output, which begins with multi-line warnings."""
-    lines = [line.strip() for line in said.splitlines() if line.strip()]
-    told = [line for line in lines if line.startswith(("[ERROR]", "ERROR!", "[WARNING]"))] or lines
-    return " ".join(told[-3:])[:600] or _("no error output")
+    lines = [line.strip() for line in stderr.splitlines() if line.strip()]
+    errors = [line for line in lines if line.startswith(("[ERROR]", "ERROR!", "[WARNING]"))] or lines
+    return " ".join(errors[-3:])[:600] or _("no error output")

@@ -151,20 +151,24 @@ def jump_of_command(command: str) -> tuple[str, str | None] | None:
         return None
     if not words or words[0].rsplit("/", 1)[-1] != "ssh":
         return None
-    told: dict[str, str] = {}
+    ssh_options: dict[str, str] = {}
     hosts: list[str] = []
     for letter, value in _options(words[1:]):
         if letter == "":
             hosts.append(value)
         elif letter == "o":
-            keyword, _, said = value.partition("=")
-            told.setdefault(_letter_of(keyword.strip().lower()), said.strip())
+            keyword, _, option_value = value.partition("=")
+            ssh_options.setdefault(_letter_of(keyword.strip().lower()), option_value.strip())
         elif letter not in QUIET:
-            told.setdefault(letter, value)
-    if told.get("W") not in ("%h:%p", "[%h]:%p") or len(hosts) != 1 or not set(told) <= {*"Wlpi", "harmless"}:
+            ssh_options.setdefault(letter, value)
+    if (
+        ssh_options.get("W") not in ("%h:%p", "[%h]:%p")
+        or len(hosts) != 1
+        or not set(ssh_options) <= {*"Wlpi", "harmless"}
+    ):
         return None
     user, _, host = hosts[0].rpartition("@")
-    return gateway_of(host, told.get("l") or user or None, told.get("p")), told.get("i")
+    return gateway_of(host, ssh_options.get("l") or user or None, ssh_options.get("p")), ssh_options.get("i")
 
 
 def _letter_of(keyword: str) -> str:

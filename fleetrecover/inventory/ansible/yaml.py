@@ -121,8 +121,8 @@ def _section(group: str, section: str, found: Any) -> Mapping[Any, Any]:
 
 def read_list(data: Mapping[Any, Any], into: Groups) -> None:
     """Add what `ansible-inventory --list`, or an inventory script, has printed. Raises ValueError."""
-    told = data.get("_meta")
-    variables = told.get("hostvars") if isinstance(told, Mapping) else None
+    meta = data.get("_meta")
+    variables = meta.get("hostvars") if isinstance(meta, Mapping) else None
     for name, body in data.items():
         if name == "_meta":
             continue

@@ -227,15 +227,19 @@ def _duplicate_members(survey: Survey) -> Iterator[Refusal]:
 def _versions(survey: Survey, found: ReseedSpec) -> Iterator[Refusal]:
     images = {host: own.image_id for host in found.hosts if (own := own_container(survey, survey.node(host)))}
     # a host without a definition will run the survivor's image
-    said = {host: version_of(survey, survey.node(host if host in images else found.survivor)) for host in found.hosts}
-    minors = {version_numbers(version, 2) for version in said.values()}
+    version_by_host = {
+        host: version_of(survey, survey.node(host if host in images else found.survivor)) for host in found.hosts
+    }
+    minors = {version_numbers(version, 2) for version in version_by_host.values()}
     if len(set(images.values())) != 1 and not _are_compatible(minors):
-        details = joined(", ", (formatted("{} {}", host, version or _("not known")) for host, version in said.items()))
+        details = joined(
+            ", ", (formatted("{} {}", host, version or _("not known")) for host, version in version_by_host.items())
+        )
         text = _("cannot confirm that all hosts run the same or adjacent etcd versions: {details}", details=details)
         yield Refusal(None, "versions-differ", text)
     survivor = survey.node(found.survivor)
     stored = survivor.db.cluster_version if survivor.db is not None else ""
-    version = said.get(found.survivor) or stored or found.log.configuration_at_end.cluster_version
+    version = version_by_host.get(found.survivor) or stored or found.log.configuration_at_end.cluster_version
     newest = max(version_numbers(version, 2), *minors)
     if newest not in TESTED_VERSIONS:
         tried = ", ".join(f"{major}.{minor}" for major, minor in TESTED_VERSIONS)

@@ -176,8 +176,8 @@ def _run(argv: Sequence[str], host: str) -> tuple[int, str, str]:
     return process.returncode, out.decode("utf-8", "surrogateescape"), err.decode("utf-8", "replace")
 
 
-def _refused(host: str, config: str | None, said: str, code: int) -> Exception:
-    lines = [line.strip() for line in said.splitlines() if line.strip() and not line.startswith(_NOISE)]
+def _refused(host: str, config: str | None, reason: str, code: int) -> Exception:
+    lines = [line.strip() for line in reason.splitlines() if line.strip() and not line.startswith(_NOISE)]
     if any(_NO_DUMP.search(line) for line in lines):
         return NoDump()
     shown = joined("; ", lines[:6]) or _("exit code {code}, no error output", code=code)

@@ -363,14 +363,14 @@ def _seconds(text: str) -> float:
 
 def _agent(found: Resolved) -> str | None:
     """Return the agent's socket. As ssh does: $SSH_AUTH_SOCK, unless IdentityAgent says otherwise."""
-    said = next(iter(found.values.get("identityagent", ())), AGENT)
-    if said.lower() == "none":
+    configured = next(iter(found.values.get("identityagent", ())), AGENT)
+    if configured.lower() == "none":
         return None
-    if said == AGENT:
+    if configured == AGENT:
         return os.environ.get(AGENT) or None
-    if said.startswith("$") and not said.startswith("${"):
-        return os.environ.get(said[1:]) or None
-    return said
+    if configured.startswith("$") and not configured.startswith("${"):
+        return os.environ.get(configured[1:]) or None
+    return configured
 
 
 def _undone(found: Resolved) -> Iterator[str]:
