@@ -32,7 +32,7 @@ def program(inventory: Text, *words: str, then: str = "") -> None:
         front.append("--verbose")  # prints each step's commands
     code = root.run([*front, *words])
     if then and code in (0, Degraded.code, QuorumLost.code):
-        print(told(_("next: `fab {then}`", then=then)), file=sys.stderr)
+        print(told(_("next: `fab {task}`", task=then)), file=sys.stderr)
     if code:
         raise SystemExit(code)
 

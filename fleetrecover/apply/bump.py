@@ -203,7 +203,7 @@ def _database(reader: NodeReader, step: s.Step, part: str) -> tuple[probes.WalFi
     files = reader.read(_listing(step, part))
     database = next((file for file in files if file.path.endswith("/snap/db")), None)
     if database is None or not any(file.path.endswith(".snap") for file in files):
-        raise _failed(step, _("{position} lacks a database or a .snap file", position=step.paths.at(part)))
+        raise _failed(step, _("{path} lacks a database or a .snap file", path=step.paths.at(part)))
     return database, read_remote_db(reader, database)
 
 
@@ -258,9 +258,9 @@ def bumped_proof(step: s.Step, proof: Proof, bumped: Bumped) -> Proof:
         raise _failed(
             step,
             _(
-                "the copy is at revision {revision} after the bump; expected {served}",
+                "the copy is at revision {revision} after the bump; expected {expected}",
                 revision=proof.revision,
-                served=bumped.served,
+                expected=bumped.served,
             ),
         )
     return replace(proof, revision=proof.revision - bumped.bump, bump=bumped.bump)

@@ -184,7 +184,7 @@ class Driver:
         for kind in type(step).__mro__:
             if kind in self.handlers:
                 return self.handlers[kind](self, step)
-        raise FleetRecoverError(_("{node}: this step has no handler: {text}", node=step.node, text=step.words))
+        raise FleetRecoverError(_("{node}: this step has no handler: {step}", node=step.node, step=step.words))
 
     # --- services for handlers ---
 
@@ -381,9 +381,9 @@ class Driver:
                 raise OutcomeUnknown(
                     step.node,
                     _(
-                        "an earlier fleetrecover command ({busy}) is still running there after {now:.0f} s",
+                        "an earlier fleetrecover command ({busy}) is still running there after {seconds:.0f} s",
                         busy=busy.name,
-                        now=now - begun,
+                        seconds=now - begun,
                     ),
                     hint=_("wait until it exits on the node, then run the same command again"),
                 )
@@ -391,11 +391,11 @@ class Driver:
                 reported_at = now
                 self.events.note(
                     _(
-                        "{node}: waiting for an earlier fleetrecover command ({busy}) to exit ({now:.0f} s elapsed, "
+                        "{node}: waiting for an earlier fleetrecover command ({busy}) to exit ({seconds:.0f} s elapsed, "
                         "timeout {deadline:.0f} s)",
                         node=step.node,
                         busy=busy.name,
-                        now=now - begun,
+                        seconds=now - begun,
                         deadline=deadline - begun,
                     )
                 )

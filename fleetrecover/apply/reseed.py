@@ -210,7 +210,10 @@ def prove(applier: Driver, step: s.ProveSeed) -> str:
     remove = applier.rt(step.node).remove(step.container, step.paths.run)
     applier.act_all(step, [remove, step.afterwards(), actions.write_proof(step.paths, asdict(proof))])
     return _(
-        "revision {served}, hash {hash}, etcd {version}", served=proof.served, hash=proof.hash, version=proof.version
+        "revision {revision}, hash {hash}, etcd {version}",
+        revision=proof.served,
+        hash=proof.hash,
+        version=proof.version,
     )
 
 

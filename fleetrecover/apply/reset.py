@@ -57,7 +57,10 @@ def reset_in_isolation(driver: Driver, step: s.Quarantine) -> str:
     end = [rt.stop(step.container), actions.write_proof(step.paths, asdict(proof))]
     driver.act_all(step, [*end, actions.rename_part(step.paths, "booted", "reset"), remove])
     return _(
-        "revision {served}, hash {hash}, etcd {version}", served=proof.served, hash=proof.hash, version=proof.version
+        "revision {revision}, hash {hash}, etcd {version}",
+        revision=proof.served,
+        hash=proof.hash,
+        version=proof.version,
     )
 
 

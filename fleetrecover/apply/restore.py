@@ -69,7 +69,10 @@ def trial_boot(driver: Driver, step: s.TrialBoot, *, auth: bool = False) -> str:
         )
     driver.act(step, write_note(step.paths, "trial.json", asdict(proof)))
     return _(
-        "revision {served}, hash {hash}, etcd {version}", served=proof.revision, hash=proof.hash, version=proof.version
+        "revision {revision}, hash {hash}, etcd {version}",
+        revision=proof.revision,
+        hash=proof.hash,
+        version=proof.version,
     )
 
 

@@ -124,7 +124,7 @@ class Bumped:
         return self.revision + self.bump
 
     def __str__(self) -> str:
-        return _("revision {revision} raised to {served}", revision=self.revision, served=self.served)
+        return _("revision {revision} raised to {raised_revision}", revision=self.revision, raised_revision=self.served)
 
 
 @dataclass

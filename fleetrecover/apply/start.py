@@ -49,7 +49,7 @@ def start_original(driver: Driver, step: s.StartOriginal) -> str:
     if step.waits_for == "health":
         wait_healthy(driver, step.node, step.name)
         driver.moments.setdefault("writable", driver.clock())
-    return _("{step}, restart policy {restart_policy}", step=step.name, restart_policy=step.restart_policy)
+    return _("{instance}, restart policy {restart_policy}", instance=step.name, restart_policy=step.restart_policy)
 
 
 def start_rebuilt(driver: Driver, step: s.StartRebuilt) -> str:
@@ -63,7 +63,7 @@ def start_rebuilt(driver: Driver, step: s.StartRebuilt) -> str:
         driver.act(step, driver.rt(step.node).start(step.name))
     wait_healthy(driver, step.node, step.name)
     driver.moments.setdefault("writable", driver.clock())
-    return _("{step}, rebuilt: {reason}", step=step.name, reason=step.reason)
+    return _("{instance}, rebuilt: {reason}", instance=step.name, reason=step.reason)
 
 
 def start_new(driver: Driver, step: s.StartNew) -> str:
@@ -88,7 +88,7 @@ def reopen(driver: Driver, step: s.Reopen) -> str:
         return _("accepts clients")
     driver.act(step, step.restart(driver.rt(step.node)))
     wait_healthy(driver, step.node, step.name)
-    return _("{step}, restarted", step=step.name)
+    return _("{instance}, restarted", instance=step.name)
 
 
 def await_quorum(driver: Driver, step: s.AwaitQuorum) -> str:

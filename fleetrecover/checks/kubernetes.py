@@ -28,7 +28,7 @@ def with_kubernetes(conclusion: Conclusion, health: kubernetes.KubernetesHealth)
     )
     diagnosis = replace(diagnosis, verdict=Verdict.DEGRADED, why=why)
     return replace(
-        conclusion, diagnosis=diagnosis, judgement=verification, next=_("Next: {cure}.", cure=failed[0].cure)
+        conclusion, diagnosis=diagnosis, judgement=verification, next=_("Next: {advice}.", advice=failed[0].cure)
     )
 
 

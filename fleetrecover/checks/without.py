@@ -72,9 +72,9 @@ class Without:
             )
         )
         return _(
-            "{host} may be taken down: {of}, {quorum} make a quorum, and {spare}. {recovery}.",
+            "{host} may be taken down: {availability}, {quorum} make a quorum, and {spare}. {recovery}.",
             host=self.host,
-            of=of,
+            availability=of,
             quorum=self.quorum,
             spare=spare,
             recovery=recovery,
@@ -122,12 +122,12 @@ def _reasons(
     if any(member.host == host for member in voters) and len(healthy) < enough:
         return (
             ngettext(
-                "{voters} of {count} is left, and {enough} make a quorum",
-                "{voters} of {count} are left, and {enough} make a quorum",
+                "{voters} of {count} is left, and {needed} make a quorum",
+                "{voters} of {count} are left, and {needed} make a quorum",
                 len(healthy),
                 voters=counted(len(healthy), "healthy voter"),
                 count=len(voters),
-                enough=enough,
+                needed=enough,
             ),
         )
     return ()

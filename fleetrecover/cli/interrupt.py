@@ -71,9 +71,9 @@ def told(command: str, steps: tuple[Wait, ...], ended: int, run: str, *, undoabl
         what = joined("; ", (formatted("{}: {}", wait.node, wait.step) for wait in steps))
         where = ", ".join(dict.fromkeys(wait.node for wait in steps))
         message = _(
-            "interrupted in the middle of {subject}. It may still run on {location}, and the next command will wait "
+            "interrupted in the middle of {steps}. It may still run on {location}, and the next command will wait "
             "for it",
-            subject=what,
+            steps=what,
             location=where,
         )
         return Interrupted(message, hint=_next(command, run, undoable=undoable))

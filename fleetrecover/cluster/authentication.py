@@ -20,7 +20,5 @@ def missing_rights(fleet: Fleet, admins: Collection[str], users: Mapping[str, st
     if users and not denied:
         return ""
     if denied and len(denied) < len(users):
-        return _(
-            "the client certificate on {denied} is not that of a user with the root role", denied=", ".join(denied)
-        )
+        return _("the client certificate on {hosts} is not that of a user with the root role", hosts=", ".join(denied))
     return _("no user was given")

@@ -124,7 +124,7 @@ def _shared_history(survey: Survey, run: str, data: KeptData) -> Replica | Compa
     if data.differs is not None and data.differs <= revision:  # a fork that no recorded reset explains
         return Comparison(
             Order.UNKNOWN,
-            reason=_("the running cluster has a different write at revision {differs}", differs=data.differs),
+            reason=_("the running cluster has a different write at revision {revision}", revision=data.differs),
         )
     return Replica.at(index=commit, revision=revision)
 

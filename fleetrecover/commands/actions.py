@@ -196,7 +196,7 @@ def keep_elsewhere(quiet: Quiet, paths: RunPaths, data: str, *, work: str, need:
             synced(paths.root),
         ],
         timeout=limits.COPY,
-        undo=_("copy the data back from {existing} and verify it", existing=there),
+        undo=_("copy the data back from {path} and verify it", path=there),
     )
     return action.outlined(
         f"cp -a {quote(member)} {quote(there)}/member", f"mv {quote(member)} {quote(partial)}/member"
@@ -337,9 +337,9 @@ def adopt(paths: RunPaths, data: str, part: str = "reset") -> Action:
         ],
         timeout=limits.MOVE if paths.wal else limits.CHANGE,
         undo=_(
-            "mv {member} to {position}, then mv the original back",
+            "mv {member} to {path}, then mv the original back",
             member=quote(member),
-            position=quote(paths.at("withdrawn")),
+            path=quote(paths.at("withdrawn")),
         ),
     )
     return action.outlined(*copy_wal, move)

@@ -181,7 +181,7 @@ def keep_bootstrap(paths: RunPaths, data: str, server: str) -> Action:
             f"rm -rf -- {BOOTSTRAP}",
             synced(server),
         ],
-        undo=_("server/tls, cred and token are copied back from {position}", position=paths.at(KEPT)),
+        undo=_("server/tls, cred and token are copied back from {path}", path=paths.at(KEPT)),
         shown=f"mv {quote(server)}/{{tls,cred,token}} {kept}/   (they are another cluster's)",
     )
 

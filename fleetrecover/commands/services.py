@@ -293,7 +293,10 @@ def rename(identity: str, was: str, name: str) -> Action:
     """Give an instance, which may be running, its original name."""
     shown = f"note that {identity} is {name} again, was {was}"
     return _action(
-        "give-name-back", f"call {quote(identity)} {quote(name)}", undo=_("it is {was} again", was=was), shown=shown
+        "give-name-back",
+        f"call {quote(identity)} {quote(name)}",
+        undo=_("it is {old_name} again", old_name=was),
+        shown=shown,
     )
 
 

@@ -85,7 +85,7 @@ def parse_listing(text: str) -> SnapshotDirectory:
             single.setdefault(key, value)
     real = single.get("real", "")
     if not real.startswith("/"):
-        raise FormatError(_("the node gave {real!r} for the snapshot directory", real=real), source="snapshot listing")
+        raise FormatError(_("the node gave {path!r} for the snapshot directory", path=real), source="snapshot listing")
     return SnapshotDirectory(
         real,
         "exists" in single,

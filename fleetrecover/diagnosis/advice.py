@@ -48,10 +48,10 @@ def no_container(survey: Survey, node: NodeFacts, *, needed: bool = True) -> str
             "{rename}; if it was removed, `{recover}` creates one like {host}'s", rename=advice, host=model.name
         )
     return _(
-        "{advice}; if it was removed, create {like}: `{prints}` prints the command",
+        "{advice}; if it was removed, create {like}: `{command}` prints the command",
         advice=advice,
         like=_("one like {model}'s, with {node}'s own name and addresses", model=model.name, node=node.name),
-        prints=f"fleetrecover run-config {quote(node.name)}",
+        command=f"fleetrecover run-config {quote(node.name)}",
     )
 
 
@@ -72,14 +72,14 @@ def rke_advice(missing: Sequence[str]) -> str:
     Rancher runs RKE itself, and a node does not show which of the two manages it.
     """
     return ngettext(
-        "With RKE, remove {missing} from cluster.yml and run `{up}` before it returns, then add it and run that again. "
+        "With RKE, remove {missing} from cluster.yml and run `{rke_up}` before it returns, then add it and run that again. "
         "In Rancher, delete that node, then clean it and register it again. Otherwise RKE starts an empty etcd there.",
-        "With RKE, remove {missing} from cluster.yml and run `{up}` before they return, then add them and run that "
+        "With RKE, remove {missing} from cluster.yml and run `{rke_up}` before they return, then add them and run that "
         "again. In Rancher, delete those nodes, then clean them and register them again. Otherwise RKE starts them "
         "empty, and they can form a second cluster.",
         len(missing),
         missing=", ".join(missing),
-        up=manual.rke_up(),
+        rke_up=manual.rke_up(),
     )
 
 
@@ -217,9 +217,9 @@ def permission_advice(who: str, name: str = "", engine: str = "") -> str:
     add = _(
         'log in as root (`user = "root"` under [ssh] in hosts.toml), or set `sudo = true` there to be asked for '
         "sudo's password. An account without sudo needs the line `{user} ALL=(root) ALL` in "
-        "/etc/sudoers.d/fleetrecover{existing}",
+        "/etc/sudoers.d/fleetrecover{location}",
         user=user,
-        existing=there,
+        location=there,
     )
     return formatted("{}; {}", add, engine) if engine else add
 

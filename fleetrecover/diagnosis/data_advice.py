@@ -30,7 +30,10 @@ def backup_advice(survey: Survey, wanted: Collection[str] | None = None) -> str:
             since = later_runs(survey, run, [node.name for node, __ in there])
             first = joined(
                 "",
-                (_("`fleetrecover undo {younger}`, then ", younger=younger) for younger in sorted(since, reverse=True)),
+                (
+                    _("`fleetrecover undo {later_run}`, then ", later_run=younger)
+                    for younger in sorted(since, reverse=True)
+                ),
             )
             return suggest(
                 "{first}`fleetrecover undo {run}` restores the backup of {names}; then `{recover}`",
@@ -116,10 +119,10 @@ def _put_in_place(survey: Survey, node: NodeFacts, run: str) -> str:
     work = posixpath.join(run_dir.path, "work")
     if data.wal:
         return _(
-            "on {node} move {work}/member to {real}, and the contents of its `wal` to {wal}",
+            "on {node} move {work}/member to {data_dir}, and the contents of its `wal` to {wal}",
             node=node.name,
             work=work,
-            real=data.real,
+            data_dir=data.real,
             wal=data.wal,
         )
     return f"`{on_host(survey.fleet, node.host, manual.install_staged(work, data.real))}`"

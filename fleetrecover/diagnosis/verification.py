@@ -394,7 +394,7 @@ def _not_behind(survey: Survey, hashes: Hashes | None, expected: Expectation) ->
         return CheckResult(
             "revision",
             False,
-            _("revision {revision}; the survivor had {served}", revision=revision, served=proof.served),
+            _("revision {revision}; the survivor had {proof_revision}", revision=revision, proof_revision=proof.served),
         )
     if proof is not None:
         return _matches_proof(survey, proof, hashes.then if hashes else None)
@@ -409,7 +409,11 @@ def _not_behind(survey: Survey, hashes: Hashes | None, expected: Expectation) ->
 def _matches_proof(survey: Survey, proof: Proof, then: tuple[int, int] | None) -> CheckResult:
     """Compare with the survivor's hash, since all members could agree on other content. A compaction prevents that."""
     revision = _revision(survey)
-    not_behind = _("revision {revision}, not behind the survivor's {served}", revision=revision, served=proof.served)
+    not_behind = _(
+        "revision {revision}, not behind the survivor's {proof_revision}",
+        revision=revision,
+        proof_revision=proof.served,
+    )
     # The trial boot of a restore is no member, and has a history of its own.
     from_member = any(status.member_id == proof.member_id for status in survey.serving)
     if not proof.hash or (then is None and not from_member):
@@ -422,16 +426,20 @@ def _matches_proof(survey: Survey, proof: Proof, then: tuple[int, int] | None) -
             "revision",
             False,
             _(
-                "the hash at revision {served} is {then}; the survivor's was {hash}",
-                served=proof.served,
-                then=then[0],
+                "the hash at revision {proof_revision} is {found_hash}; the survivor's was {hash}",
+                proof_revision=proof.served,
+                found_hash=then[0],
                 hash=proof.hash,
             ),
         )
     return CheckResult(
         "revision",
         True,
-        _("revision {revision}; the hash at {served} matches the survivor's", revision=revision, served=proof.served),
+        _(
+            "revision {revision}; the hash at {proof_revision} matches the survivor's",
+            revision=revision,
+            proof_revision=proof.served,
+        ),
     )
 
 
@@ -453,12 +461,12 @@ def _returned(survey: Survey, expected: Expectation) -> CheckResult:
             name,
             False,
             _(
-                "a {noun} could start on old data: {returned}; together they may form the OLD quorum",
+                "a {noun} could start on old data: {hosts}; together they may form the OLD quorum",
                 noun=noun_for(survey),
-                returned=", ".join(back),
+                hosts=", ".join(back),
             )
             if len(back) >= quorum(len(survey.nodes))
-            else _("a {noun} could start on old data: {returned}", noun=noun_for(survey), returned=", ".join(back)),
+            else _("a {noun} could start on old data: {hosts}", noun=noun_for(survey), hosts=", ".join(back)),
         )
     if not seated:
         return replace(_none_found(survey, name, _("no member list is available")), unknown=True, unseen=())
@@ -545,9 +553,9 @@ def _policies(survey: Survey, expected: Expectation) -> CheckResult:
         ]
         command = ", ".join(f"`{line}`" for line in on_hosts(survey.fleet, lines))
         description += _(
-            "; as before, etcd has no restart policy on {none} and will not start after a reboot (unless something "
+            "; as before, etcd has no restart policy on {hosts} and will not start after a reboot (unless something "
             "else starts it, run {command})",
-            none=", ".join(none),
+            hosts=", ".join(none),
             command=command,
         )
     # A host that was merely unreachable may be fine, so no fix is suggested for it.

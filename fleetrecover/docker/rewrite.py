@@ -76,27 +76,27 @@ def assert_isolated(spec: ContainerSpec, what: str = _("a test copy of the data"
     if spec.network != "none" or spec.endpoint != NO_ENDPOINT or spec.more_networks or spec.links:
         raise Refused(
             _(
-                "{subject} needs an isolated container, but {spec} has --network={network}",
+                "{subject} needs an isolated container, but {container} has --network={network}",
                 subject=what,
-                spec=spec.name or spec.image,
+                container=spec.name or spec.image,
                 network=spec.network or _("default"),
             )
         )
     if spec.restart:
         raise Refused(
             _(
-                "{subject} needs an isolated container, but {spec} has --restart={restart}",
+                "{subject} needs an isolated container, but {container} has --restart={restart}",
                 subject=what,
-                spec=spec.name or spec.image,
+                container=spec.name or spec.image,
                 restart=spec.restart,
             )
         )
     if spec.publish or spec.publish_all:
         raise Refused(
             _(
-                "{subject} needs an isolated container, but {spec} has published ports",
+                "{subject} needs an isolated container, but {container} has published ports",
                 subject=what,
-                spec=spec.name or spec.image,
+                container=spec.name or spec.image,
             )
         )
 
@@ -106,8 +106,8 @@ def assert_no_force(spec: ContainerSpec) -> None:
     if has_force(spec):
         raise Refused(
             _(
-                "--force-new-cluster is set on {spec}, which would serve clients: {argv}",
-                spec=spec.name or spec.image,
+                "--force-new-cluster is set on {container}, which would serve clients: {argv}",
+                container=spec.name or spec.image,
                 argv=" ".join(spec.argv),
             )
         )
@@ -207,9 +207,9 @@ def _on_copies(spec: ContainerSpec, copies: Mapping[str, str]) -> ContainerSpec:
         if point is None or host_path(spec, path) is None:
             raise Unsupported(
                 _(
-                    "{path} of {spec} is not mounted from the host, so it cannot be copied",
+                    "{path} of {container} is not mounted from the host, so it cannot be copied",
                     path=path,
-                    spec=spec.name or spec.image,
+                    container=spec.name or spec.image,
                 )
             )
         dropped.add(point.destination)
@@ -281,7 +281,7 @@ def joiner(
     text = show_cluster(dict(sorted(members.items(), key=lambda item: _rank(item[0], before))))
     own = member_name or config.name
     if own not in members:
-        raise Refused(_("--initial-cluster={text} does not list the joining member {own}", text=text, own=own))
+        raise Refused(_("--initial-cluster={text} does not list the joining member {member}", text=text, member=own))
     values: dict[str, str | None] = dict.fromkeys((*_DISCOVERY, "force-new-cluster"))
     values |= {"initial-cluster": text, "initial-cluster-state": "existing"}
     if member_name is not None:

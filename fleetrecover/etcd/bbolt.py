@@ -266,7 +266,9 @@ class _Tree:
             raise self.fail(_("page {page_id} is cut off by the end of the file", page_id=page_id), offset)
         own, flags, count, overflow = _HEADER.unpack_from(data)
         if own != page_id:
-            raise self.fail(_("page {page_id} identifies itself as page {own}", page_id=page_id, own=own), offset)
+            raise self.fail(
+                _("page {page_id} identifies itself as page {stored_id}", page_id=page_id, stored_id=own), offset
+            )
         if flags & 0x1F not in (BRANCH, LEAF):
             raise self.fail(
                 _(

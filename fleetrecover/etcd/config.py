@@ -115,8 +115,8 @@ class EtcdCommand:
             shown = " ".join(argv)[:200]
             raise Unsupported(
                 _(
-                    "the command {shown!r} does not run etcd directly, so its flags cannot be read or changed",
-                    shown=shown,
+                    "the command {command!r} does not run etcd directly, so its flags cannot be read or changed",
+                    command=shown,
                 ),
                 hint=_("recreate the container with etcd and its flags as the command"),
             )

@@ -36,10 +36,10 @@ def flags_of(text: str, path: str) -> dict[str, str]:
         place = _(", line {line}", line=mark.line + 1) if mark is not None else ""
         raise Unsupported(
             _(
-                "--config-file={path}{place}: it is not YAML: {value}",
+                "--config-file={path}{place}: it is not YAML: {problem}",
                 path=path,
                 place=place,
-                value=getattr(error, "problem", error),
+                problem=getattr(error, "problem", error),
             )
         ) from error
     if found is None:

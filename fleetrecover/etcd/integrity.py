@@ -236,7 +236,7 @@ class _Walker:
         [page] = self.read([(page_id * size, size)])
         own, flags, __, overflow = _HEADER.unpack_from(page.ljust(16, b"\0"))
         if own != page_id:
-            raise FormatError(_("{name} identifies itself as page {own}", name=name, own=own), source="db")
+            raise FormatError(_("{name} identifies itself as page {stored_id}", name=name, stored_id=own), source="db")
         if flags & 0x1F not in (BRANCH, LEAF):
             raise FormatError(_("{name} is neither a branch nor a leaf", name=name), source="db")
         if page_id + overflow >= self.meta.high_water or overflow * size > bbolt.MAX_NODE:

@@ -130,9 +130,9 @@ class DefinitionFinder:
         if bad:
             raise Refused.unchanged(
                 _(
-                    "no node has an etcd {noun}, and the definitions saved by earlier runs are unusable: {bad}",
+                    "no node has an etcd {noun}, and the definitions saved by earlier runs are unusable: {reasons}",
                     noun=noun_for(survey),
-                    bad=joined("; ", bad),
+                    reasons=joined("; ", bad),
                 ),
                 hint=_("copy one here, fix it, and give it as --like FILE"),
             )

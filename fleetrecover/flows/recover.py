@@ -165,7 +165,7 @@ def refuse_other(survey: Survey, plan: Plan, agreed: SavedPlan) -> None:
     new_plan = _("make a new plan: fleetrecover plan")
     # A closed run's directories hold its backups, so its id cannot be used again.
     if recorded_on and not resumes_it:
-        why = _("the saved plan's run {run} is already closed on {done}", run=agreed.run, done=", ".join(recorded_on))
+        why = _("the saved plan's run {run} is already closed on {hosts}", run=agreed.run, hosts=", ".join(recorded_on))
         raise Refused.unchanged(why, hint=new_plan)
     if plan.run != agreed.run:
         why = _(
@@ -278,7 +278,9 @@ def judged(report: RecoveryReport) -> RecoveryReport:
         )
         error = StoppedPartWay(message, hint=report.next or report.again)
     elif details:
-        error = CheckFailed(_("all steps completed, but the final check failed: {bad}", bad=details), hint=cure)
+        error = CheckFailed(
+            _("all steps completed, but the final check failed: {failed_checks}", failed_checks=details), hint=cure
+        )
     else:
         return report
     error.report = report  # type: ignore[union-attr]

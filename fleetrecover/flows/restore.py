@@ -105,7 +105,7 @@ class _Restore(Flow[RestorePlan, RestoreReport]):
         """Return the report of a complete restore. Otherwise raise an error with the current state and the next command."""
         if not result.judgement.ok:
             details, cure = describe_failed(result.judgement.checks)
-            message = _("the snapshot was restored, but the final check failed: {bad}", bad=details)
+            message = _("the snapshot was restored, but the final check failed: {failed_checks}", failed_checks=details)
             raise CheckFailed(message, hint=cure).after(result.failures)
         if result.failures:
             rest = by_host({name: error.message for name, error in result.failures.items()})

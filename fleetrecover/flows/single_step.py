@@ -224,7 +224,7 @@ def named(done: Sequence[s.Step]) -> list[str]:
 def by_hand(step: s.Step, options: str = "") -> str:
     """Return the command that runs a step, with the step's name: a `fab` task, or else `fleetrecover recover`."""
     typed = f"`fab {step.tasks[0]}{options}`" if step.tasks else "`fleetrecover recover`"
-    return _("{commands} ({text}, on {node})", commands=typed, text=step.words, node=step.node)
+    return _("{commands} ({step}, on {node})", commands=typed, step=step.words, node=step.node)
 
 
 def what_next(plan: Plan, done: Sequence[s.Step], options: str = "") -> str:
@@ -232,7 +232,7 @@ def what_next(plan: Plan, done: Sequence[s.Step], options: str = "") -> str:
     left = [step for step in plan.steps if all(step is not each for each in done)]
     if left:
         return _(
-            "next: {by_hand}",
-            by_hand=by_hand(next((step for step in left if not isinstance(step, s.OwnAffair)), left[0]), options),
+            "next: {command}",
+            command=by_hand(next((step for step in left if not isinstance(step, s.OwnAffair)), left[0]), options),
         )
     return _("every step is done; next: `fleetrecover recover` verifies the cluster and finishes the run")

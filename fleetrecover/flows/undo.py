@@ -267,8 +267,8 @@ def _judge_undo(
     if wrong:
         raise CheckFailed(
             _(
-                "all steps completed, but the nodes differ from their state before the run: {wrong}",
-                wrong=joined("; ", wrong),
+                "all steps completed, but the nodes differ from their state before the run: {differences}",
+                differences=joined("; ", wrong),
             ),
             hint=_("see `fleetrecover survey`"),
         )
@@ -341,8 +341,8 @@ def _look_to_clean(env: UndoEnvironment, wanted: str, accepted: AcceptedLoss) ->
             bad, __ = describe_failed(verification.checks)
             raise Refused(
                 _(
-                    "the cluster is not healthy, so the backups may still be needed; nothing was removed ({bad})",
-                    bad=bad,
+                    "the cluster is not healthy, so the backups may still be needed; nothing was removed ({failed_checks})",
+                    failed_checks=bad,
                 ),
                 hint=_("see `fleetrecover verify`"),
             )

@@ -186,8 +186,8 @@ def cluster_name(given: str | None, default: str) -> tuple[str, list[str]]:
         return name, []
     return name, [
         _(
-            "the cluster {shown} was renamed to {name}, because names must be ASCII. Override with --cluster NAME",
-            shown=_shown(str(given)),
+            "the cluster {old_name} was renamed to {name}, because names must be ASCII. Override with --cluster NAME",
+            old_name=_shown(str(given)),
             name=name,
         )
     ]
@@ -198,7 +198,13 @@ def renamed(given: str, name: str) -> list[str]:
     return (
         []
         if given.isascii()
-        else [_("the host {shown} was renamed to {name}, because names must be ASCII", shown=_shown(given), name=name)]
+        else [
+            _(
+                "the host {old_name} was renamed to {name}, because names must be ASCII",
+                old_name=_shown(given),
+                name=name,
+            )
+        ]
     )
 
 

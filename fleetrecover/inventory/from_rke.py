@@ -146,7 +146,7 @@ def from_rke(data: Table, source: Path, cluster: str | None) -> Draft:
             for gateway_notes in unknown_words(map(str, node), _spelt(NODE), _("not an RKE node key"))
         ]
         notes += [
-            _("{user}: the role {details}", user=who, details=gateway_notes)
+            _("{host}: the role {details}", host=who, details=gateway_notes)
             for gateway_notes in unknown_words(roles, ROLES, _("not an RKE role"))
         ]
         if "etcd" in roles:
@@ -249,9 +249,9 @@ def _login_notes(who: str, table: Table, what: str = "key") -> list[str]:
     if get(table, "ssh_key"):
         found.append(
             _(
-                "{user}: its ssh_key is inline and is not copied: save it in a file of mode 0600 and set {subject} to "
+                "{host}: its ssh_key is inline and is not copied: save it in a file of mode 0600 and set {subject} to "
                 "that path",
-                user=who,
+                host=who,
                 subject=what,
             )
         )
@@ -260,9 +260,9 @@ def _login_notes(who: str, table: Table, what: str = "key") -> list[str]:
         where = path or "PATH"
         found.append(
             _(
-                "{user}: to use its ssh certificate, add `CertificateFile {location}` under `Host {user}` in "
+                "{host}: to use its ssh certificate, add `CertificateFile {location}` under `Host {host}` in "
                 "~/.ssh/config",
-                user=who,
+                host=who,
                 location=where,
             )
         )
@@ -270,8 +270,8 @@ def _login_notes(who: str, table: Table, what: str = "key") -> list[str]:
     if socket not in (None, SOCKET):
         found.append(
             _(
-                "{user}: its docker socket is {socket}. Check that `docker ps` works for the login user (DOCKER_HOST)",
-                user=who,
+                "{host}: its docker socket is {socket}. Check that `docker ps` works for the login user (DOCKER_HOST)",
+                host=who,
                 socket=socket,
             )
         )

@@ -281,11 +281,11 @@ class _Table:
                 name for name, kind in SECTIONS.items() if key in _keys(kind) and name != self.title.strip("[]")
             ]
             if close:
-                hint = _("did you mean {near}?", near=close[0])
+                hint = _("did you mean {suggestion}?", suggestion=close[0])
             elif elsewhere:
-                hint = _("it belongs under [{elsewhere}]", elsewhere=elsewhere[0])
+                hint = _("it belongs under [{table}]", table=elsewhere[0])
             else:
-                hint = _("valid keys: {known}. See hosts.example.toml", known=", ".join(known))
+                hint = _("valid keys: {keys}. See hosts.example.toml", keys=", ".join(known))
             raise self.error(key, _("is not a known key"), hint)
 
     def name(self, key: str, purpose: str) -> str:

@@ -39,7 +39,7 @@ def passed_over(word: str, meant: Iterable[str], what: str) -> str:
     """Return the note that a key was ignored, with a suggestion if there is one."""
     near = nearest(word, meant)
     return _("`{word}` is {subject} and was ignored", word=word, subject=what) + (
-        _(". Did you mean `{near}`?", near=near) if near is not None else ""
+        _(". Did you mean `{suggestion}`?", suggestion=near) if near is not None else ""
     )
 
 

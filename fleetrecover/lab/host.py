@@ -52,7 +52,7 @@ class LabHost:
     def path(self, inside: str) -> Path:
         """Return this machine's path of a host's file, which must be on the host's own disk (layout.BINDS)."""
         if not any(inside == bind or inside.startswith(f"{bind}/") for bind in BINDS):
-            raise ValueError(_("{inside} is not below one of {binds}", inside=inside, binds=", ".join(BINDS)))
+            raise ValueError(_("{path} is not below one of {binds}", path=inside, binds=", ".join(BINDS)))
         return self.disk / inside.lstrip("/")
 
 
@@ -209,7 +209,7 @@ def boot(state: LabState, spec: HostSpec) -> None:
         (directory / name).unlink(missing_ok=True)
     _spawn(directory)
     wait_until(
-        lambda: init_pid(directory) is not None, _("{spec}'s first process", spec=spec.name), timeout=20, interval=0.01
+        lambda: init_pid(directory) is not None, _("{host}'s first process", host=spec.name), timeout=20, interval=0.01
     )
     plug_in(state, spec, _require_pid(directory, spec))
     (directory / "go").touch()
@@ -233,7 +233,7 @@ def _require_pid(directory: Path, spec: HostSpec) -> int:
     pid = init_pid(directory)
     if pid is None:
         raise LabError(
-            _("{spec} is not running; {last_lines}", spec=spec.name, last_lines=last_lines(directory / "boot.log"))
+            _("{host} is not running; {last_lines}", host=spec.name, last_lines=last_lines(directory / "boot.log"))
         )
     return pid
 
@@ -302,7 +302,7 @@ def wait_for_services(state: LabState, spec: HostSpec) -> None:
     kind = kind_of(spec)
     try:
         wait_until(
-            lambda: kind.answers(alive()), _("{spec}'s {runtime}", spec=spec.name, runtime=spec.runtime), timeout=90
+            lambda: kind.answers(alive()), _("{host}'s {runtime}", host=spec.name, runtime=spec.runtime), timeout=90
         )
     except LabError as error:
         raise LabError(formatted("{}; {}", error.message, last_lines(kind.log(directory)))) from error

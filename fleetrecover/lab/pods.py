@@ -257,7 +257,7 @@ class StaticPod:
     def _await_engine(self, lab: HostAccess, spec: HostSpec) -> None:
         wait_until(
             lambda: lab.exec(spec.name, self.asked).returncode == 0,
-            _("{spec}'s {engine}", spec=spec.name, engine=self.engine),
+            _("{host}'s {engine}", host=spec.name, engine=self.engine),
             timeout=60,
         )
 
@@ -287,8 +287,8 @@ class StaticPod:
         if done.returncode != 0:
             raise LabError(
                 _(
-                    "{spec}: {engine} rejected {name}: {stderr}",
-                    spec=spec.name,
+                    "{host}: {engine} rejected {name}: {stderr}",
+                    host=spec.name,
                     engine=self.engine,
                     name=name,
                     stderr=done.stderr.decode()[-300:],
@@ -311,7 +311,7 @@ class StaticPod:
         lab.shell(spec.name, run)
         client = lab.client()
         wait_until(
-            lambda: client.healthy(spec.name), _("the first start of etcd on {spec}", spec=spec.name), timeout=90
+            lambda: client.healthy(spec.name), _("the first start of etcd on {host}", host=spec.name), timeout=90
         )
         lab.shell(spec.name, end)
 
@@ -330,7 +330,7 @@ class StaticPod:
         lab.shell(spec.name, f"rm -f {ALONE}; systemctl restart kubelet; rm -f {MANIFEST}")
         gone = ["sh", "-c", "! pgrep -x etcd"]
         wait_until(
-            lambda: lab.exec(spec.name, gone).returncode == 0, _("{spec}'s etcd to end", spec=spec.name), timeout=60
+            lambda: lab.exec(spec.name, gone).returncode == 0, _("{host}'s etcd to end", host=spec.name), timeout=60
         )
 
     def remove(self, lab: HostAccess, spec: HostSpec) -> None:

@@ -160,7 +160,7 @@ class Score:
     def wrong_steps(self) -> tuple[str, ...]:
         """The commands that were refused as unsafe."""
         refused = [words for code, words in self.typed if code == Refused.code and set(words.split()) & set(CHANGES)]
-        return tuple(_("`fleetrecover {text}` was refused as unsafe", text=words) for words in refused)
+        return tuple(_("`fleetrecover {arguments}` was refused as unsafe", arguments=words) for words in refused)
 
     @property
     def exit_code(self) -> int:

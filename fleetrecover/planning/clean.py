@@ -137,7 +137,7 @@ def make_clean(survey: Survey, run: str) -> CleanPlan:
         repairs = kind_of(run_dir for __, run_dir in kept) == Remedy.REPAIR and bool(survey.healthy)
         raise Refused(
             _("run {run} is neither finished nor undone; nothing was removed", run=run),
-            hint=how if repairs else _("{method}, or roll it back with `fleetrecover undo`", method=how),
+            hint=how if repairs else _("{advice}, or roll it back with `fleetrecover undo`", advice=how),
         )
     _refuse_before_older(survey, run)
     return to_remove(survey, run)

@@ -199,12 +199,12 @@ def reduced_cluster_advice(missing: tuple[str, ...], hosts: int, *, rke: bool = 
     count = hosts - len(missing)
     on = _("one member") if count == 1 else _("{members} of {total} members", members=count, total=hosts)
     advice = ngettext(
-        "The cluster is available on only {on}. When {missing} is back (an empty disk is fine), run `fleetrecover "
+        "The cluster is available on only {members}. When {missing} is back (an empty disk is fine), run `fleetrecover "
         "recover`.",
-        "The cluster is available on only {on}. When {missing} are back (empty disks are fine), run `fleetrecover "
+        "The cluster is available on only {members}. When {missing} are back (empty disks are fine), run `fleetrecover "
         "recover`.",
         len(missing),
-        on=on,
+        members=on,
         missing=", ".join(missing),
     )
     return formatted("{} {}", advice, rke_advice(missing)) if rke else advice
@@ -330,6 +330,6 @@ def _without_promise(diagnosis: Diagnosis, found: Finding) -> Finding:
         undoable = run.kind != Remedy.REPAIR or diagnosis.verdict is Verdict.QUORUM_LOST
         back = _("; `fleetrecover undo {run}` rolls it back", run=run.run) if undoable else ""
         return replace(
-            found, advice=_("`recover` resumes it once nothing blocks the recovery{returned}", returned=back)
+            found, advice=_("`recover` resumes it once nothing blocks the recovery{rollback}", rollback=back)
         )
     return replace(found, advice=_("`recover` fixes this too, once nothing blocks the recovery"))

@@ -20,9 +20,9 @@ def spans_filesystems(ctx: PlanContext, node: NodeFacts) -> str | None:
     if not inner:
         return None
     return _(
-        "in its data directory {data_dir}, {inner}, so a move or copy would be incomplete",
+        "in its data directory {data_dir}, {paths}, so a move or copy would be incomplete",
         data_dir=ctx.data_dir(node),
-        inner=", ".join(inner),
+        paths=", ".join(inner),
     )
 
 

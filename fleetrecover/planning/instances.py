@@ -159,9 +159,9 @@ def require_definition(ctx: PlanContext, node: NodeFacts, own: Container) -> Def
         # WAL.
         raise Refused(
             _(
-                "{node}: the unfinished run moved a separate WAL directory, but {named} no longer has --wal-dir",
+                "{node}: the unfinished run moved a separate WAL directory, but {instance} no longer has --wal-dir",
                 node=node.name,
-                named=named,
+                instance=named,
             ),
             hint=_("add the previous --wal-dir to its command, or roll the run back: `fleetrecover undo --last`"),
         )
@@ -175,9 +175,9 @@ def reproducible_definition(ctx: PlanContext, node: NodeFacts, own: Container) -
     if own.spec is None or own.config is None or (own.forced and own.spec.unknown):
         raise Unsupported(
             _(
-                "{node}: {named} has a setting that cannot be reproduced: {spec_problem}",
+                "{node}: {instance} has a setting that cannot be reproduced: {spec_problem}",
                 node=node.name,
-                named=named,
+                instance=named,
                 spec_problem=own.spec_problem,
             ),
             hint=_("re-create it by hand without --force-new-cluster, then run the same command again")
@@ -213,7 +213,9 @@ def start_own_instance(
         runs = current is not None and current.role is Role.MEMBER and current.running
         if runs and (node.healthy or waits_for == "nothing"):
             return []
-        reason = _("{own} has --force-new-cluster, so its next start would remove every other member", own=own.name)
+        reason = _(
+            "{instance} has --force-new-cluster, so its next start would remove every other member", instance=own.name
+        )
         start = StartRebuilt(node.name, paths, data, plain, ctx.instance_name(node), policy, reason)
         made = current is not None and current.role is Role.MEMBER and current.restart_policy != policy
         wrong_policy = [RestorePolicy(node.name, paths, data, ctx.instance_name(node), policy)]

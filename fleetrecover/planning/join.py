@@ -84,7 +84,7 @@ def cannot_add(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> str | N
     if theirs is None:
         return cannot_join(ctx, node, contact)
     if server_of(ctx.survey, node) is None:
-        return _("{within} has to be installed there first", within=theirs.program)
+        return _("{program} has to be installed there first", program=theirs.program)
     # It fetches its certificates when it joins, so none is missing.
     found = obstacle(ctx.survey, replace(node, certificates=()))
     return found.message if found is not None else spans_filesystems(ctx, node) or lacks_space(ctx, node, contact)

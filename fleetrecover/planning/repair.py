@@ -252,10 +252,10 @@ def _correct_peer_urls(ctx: PlanContext, contact: NodeFacts, work: _Work) -> lis
     for one, other in blocked:
         ctx.notes.append(
             _(
-                "{member} cannot get its host's peer URL {wanted} while {called} uses it",
+                "{member} cannot get its host's peer URL {url} while {other_member} uses it",
                 member=one.seat.label,
-                wanted=", ".join(one.wanted),
-                called=other.called,
+                url=", ".join(one.wanted),
+                other_member=other.called,
             )
         )
     return [update_peer_urls(ctx, contact, change.seat, change.peer_urls, detour=change.detour) for change in made]

@@ -120,7 +120,7 @@ def _refuse_other_run(survey: Survey, known: ActiveRun | None) -> None:
                 kind=known.kind,
                 nodes=", ".join(known.nodes),
             ),
-            hint=_("finish it with `fleetrecover recover`{returned}", returned=back),
+            hint=_("finish it with `fleetrecover recover`{rollback}", rollback=back),
         )
 
 

@@ -87,7 +87,7 @@ def _require_ready(ctx: PlanContext, job: RestoreJob, node: NodeFacts, peer: Nod
         raise Refused.unchanged(why)
     definition, __ = member_definition(ctx, job, node)
     if own_container(ctx.survey, node) is None and (within := ctx.runtime(node).within(definition)):
-        why = _("{within} has to be installed there first", within=within)
+        why = _("{program} has to be installed there first", program=within)
         raise Refused.unchanged(formatted("{}: {}", node.name, why))
     _require_space(ctx, job, node)
 
@@ -283,7 +283,7 @@ def add_notes(ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts], b
         )
     gone = [member.label for member in ctx.members if member.host not in {node.name for node in targets}]
     if gone and not job.note:
-        ctx.notes.append(_("{gone} will no longer be a member", gone=", ".join(gone)))
+        ctx.notes.append(_("{removed} will no longer be a member", removed=", ".join(gone)))
     were = {member.name for member in job.inputs.chosen.members}
     # A member that joined after the cluster was founded may have no name in the database, so the names prove nothing.
     if were and "" not in were and were != members:

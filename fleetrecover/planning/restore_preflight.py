@@ -53,9 +53,9 @@ def check_accounted(survey: Survey, situation: RestoreInputs) -> None:
     if living:
         raise Refused(
             _(
-                "the cluster has quorum and is available ({living}), and a restore discards every write since the "
+                "the cluster has quorum and is available ({hosts}), and a restore discards every write since the "
                 "snapshot; nothing was changed",
-                living=", ".join(living),
+                hosts=", ".join(living),
             ),
             hint=_("to restore anyway: --replace-living"),
         )
@@ -94,8 +94,8 @@ def check_matches(survey: Survey, situation: RestoreInputs) -> None:
         )
         raise Refused(
             _(
-                "{chosen} is from another cluster: none of its members ({others}) is known here; nothing was changed",
-                chosen=chosen.name,
+                "{snapshot} is from another cluster: none of its members ({others}) is known here; nothing was changed",
+                snapshot=chosen.name,
                 others=theirs,
             ),
             hint=_("if these hosts replace that cluster: --other-cluster"),
@@ -168,9 +168,9 @@ def _check_versions(inputs: RestoreInputs) -> None:
         )
         raise Refused(
             _(
-                "{chosen} is from etcd {cluster_version}, too new for the etcd images here ({details}), and etcd "
+                "{snapshot} is from etcd {cluster_version}, too new for the etcd images here ({details}), and etcd "
                 "cannot downgrade its data; nothing was changed",
-                chosen=chosen.name,
+                snapshot=chosen.name,
                 cluster_version=chosen.cluster_version,
                 details=details,
             ),

@@ -318,7 +318,7 @@ def _start(
         return []
     plain = ctx.runtime(node).plain(spec, name=ctx.instance_name(node), run=ctx.run, role=Role.MEMBER)
     reason = (
-        _("{own} has --force-new-cluster", own=own.name)
+        _("{instance} has --force-new-cluster", instance=own.name)
         if own
         else _("the node has no etcd {noun} of its own", noun=noun_for(ctx.survey, node))
     )

@@ -59,9 +59,9 @@ def choose_bump(ctx: PlanContext, revision: int) -> int:
     if options.bump and revision + bump <= served:
         ctx.notes.append(
             _(
-                "clients have seen revision {served:,}, and --bump-revision does not pass it. Restart every client that "
+                "clients have seen revision {revision:,}, and --bump-revision does not pass it. Restart every client that "
                 "watches, or it will miss writes without an error",
-                served=served,
+                revision=served,
             )
         )
     if revision + bump > MAX_LUA_REVISION:

@@ -42,20 +42,20 @@ def start_stages(ctx: PlanContext, names: tuple[str, ...]) -> list[Stage | None]
     if rest:
         ctx.notes.append(
             ngettext(
-                "once there is quorum, {rest} is re-checked and repaired one member at a time",
-                "once there is quorum, {rest} are re-checked and repaired one member at a time",
+                "once there is quorum, {hosts} is re-checked and repaired one member at a time",
+                "once there is quorum, {hosts} are re-checked and repaired one member at a time",
                 len(rest),
-                rest=", ".join(rest),
+                hosts=", ".join(rest),
             )
         )
     return [
         stage(
             "still",
             ngettext(
-                "Stop {called} (it could vote without data)",
-                "Stop {called} (they could vote without data)",
+                "Stop {instances} (it could vote without data)",
+                "Stop {instances} (they could vote without data)",
                 len(called),
-                called=", ".join(called),
+                instances=", ".join(called),
             ),
             stopping,
             called,

@@ -87,9 +87,9 @@ def _reason_against_any_start(survey: Survey, run: str, ranking: _Ranking) -> st
     if not lacking:
         return None
     return _(
-        "{without} would keep serving without the writes of {best}, and it would follow them. Its restart policy "
+        "{hosts} would keep serving without the writes of {best}, and it would follow them. Its restart policy "
         "is disabled. `fleetrecover diagnose` shows both sides",
-        without=", ".join(lacking),
+        hosts=", ".join(lacking),
         best=ranking.best,
     )
 
@@ -117,7 +117,7 @@ def _reason_against_start(host: str, ranking: _Ranking) -> str | None:
             "it has no writes, unlike {best}, and would vote for any other member. Its restart policy is disabled. ",
             best=best,
         )
-        return _("{bare}`fleetrecover recover` adds it back", bare=reason)
+        return _("{reason}`fleetrecover recover` adds it back", reason=reason)
     return None
 
 

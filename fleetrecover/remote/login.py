@@ -312,9 +312,9 @@ class Login:
                 continue
             if more:
                 self.why = _(
-                    "the key {offer} was accepted, but the server also requires {more}",
+                    "the key {offer} was accepted, but the server also requires {methods}",
                     offer=offer.name,
-                    more=", ".join(more),
+                    methods=", ".join(more),
                 )
             return more
         return None

@@ -96,10 +96,10 @@ def explain(target: Target, said: str, timeout: float) -> RemoteError:
         return Unreachable(
             target.label,
             _(
-                "the gateway could not reach {address} port {port}: {shown}",
+                "the gateway could not reach {address} port {port}: {output}",
                 address=target.address,
                 port=target.port,
-                shown=shown,
+                output=shown,
             ),
             hint=_(
                 "log in to the gateway and try `nc -vz {address} {port}`. The gateway may forbid TCP forwarding",
@@ -113,7 +113,7 @@ def explain(target: Target, said: str, timeout: float) -> RemoteError:
             "{address} port {port}: {reason}",
             address=target.address,
             port=target.port,
-            reason=_why(said, timeout) or _("ssh reports: {shown}", shown=shown),
+            reason=_why(said, timeout) or _("ssh reports: {output}", output=shown),
         ),
         hint=failures.after_timeout(target) if "timed out" in said else failures.try_it(target),
     )
@@ -138,11 +138,11 @@ def _login(target: Target, shown: str) -> LoginFailed:
     return LoginFailed(
         target.label,
         _(
-            "{address} refused the login of {user} with {keys}; ssh reports: {shown}",
+            "{address} refused the login of {user} with {keys}; ssh reports: {output}",
             address=target.address,
             user=target.user,
             keys=keys,
-            shown=shown,
+            output=shown,
         ),
         hint=failures.with_ssh_add(target, hint),
     )
@@ -170,7 +170,7 @@ def _host_key(target: Target, shown: str) -> HostKeyProblem:
     files = str(target.known_hosts[0]) if target.known_hosts else "known_hosts"
     return HostKeyProblem(
         target.label,
-        _("host key verification against {files} failed; ssh reports: {shown}", files=files, shown=shown),
+        _("host key verification against {files} failed; ssh reports: {output}", files=files, output=shown),
         hint=_(
             "compare the key's fingerprint with the one on the node's console: `ssh -v {route}`",
             route=failures.route(target),

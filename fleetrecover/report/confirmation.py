@@ -149,8 +149,8 @@ def restore_word(survey: Survey, plan: RestorePlan) -> tuple[tuple[str, str], ..
         (
             _("Snapshot"),
             _(
-                "{chosen} from {source}, revision {revision}, on {targets}",
-                chosen=chosen.name,
+                "{snapshot} from {source}, revision {revision}, on {targets}",
+                snapshot=chosen.name,
                 source=chosen.source,
                 revision=chosen.revision,
                 targets=_names(plan.targets, "host"),

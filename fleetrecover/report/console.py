@@ -131,7 +131,7 @@ def _more(survey: Survey, node: NodeFacts) -> str:
     words += [without_host(node.name, finding.message) for finding in unit_findings(survey, node)]
     words += _stands_on(node)
     kept = [(run_dir.run if run_dir.closed else _("{run} (open)", run=run_dir.run)) for run_dir in node.keeps]
-    return joined("; ", [*words, *([_("backups of {kept}", kept=joined(", ", kept))] if kept else [])])
+    return joined("; ", [*words, *([_("backups of {runs}", runs=joined(", ", kept))] if kept else [])])
 
 
 def _stands_on(node: NodeFacts) -> list[str]:
@@ -150,7 +150,7 @@ def _stands_on(node: NodeFacts) -> list[str]:
             _("{bad} of {certificates} bad", bad=bad, certificates=counted(len(node.certificates), "certificate"))
         )
     elif ends:
-        words.append(_("certificates valid until {ends}", ends=min(ends)[:10]))
+        words.append(_("certificates valid until {date}", date=min(ends)[:10]))
     if node.ports:
         silent = sorted(port.name for port in node.ports if port.answer == "silent")
         words.append(_("no answer from {silent}", silent=", ".join(silent)) if silent else _("peer hosts reachable"))
@@ -352,7 +352,7 @@ def print_report(out: Console, report: RecoveryReport, *, whole: bool = False) -
 def print_times(out: Console, writable: float | None, complete: float | None) -> None:
     """Print how many seconds a run took until the cluster accepted writes, and until it ended."""
     if writable is not None:
-        out.print(_("Writable after {writable} s, complete after {complete} s.", writable=writable, complete=complete))
+        out.print(_("Writable after {writable} s, complete after {seconds} s.", writable=writable, seconds=complete))
 
 
 def print_follow_up(out: Console, run: str, *, backups: bool, complete: bool = True, remaining: str = "") -> None:

@@ -38,7 +38,7 @@ def data_loss(survey: Survey, diagnosis: Diagnosis) -> list[str]:
     if window is None:
         return [_("none (provably complete, {condition})", condition=CONDITION)]
     chosen = (
-        [_("--survivor {survivor} loses data: {loses}.", survivor=choice.survivor, loses=choice.loses)]
+        [_("--survivor {survivor} loses data: {loss}.", survivor=choice.survivor, loss=choice.loses)]
         if choice.loses
         else []
     )

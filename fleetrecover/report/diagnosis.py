@@ -313,7 +313,7 @@ def choice_lines(choice: Choice, remedy: Remedy) -> list[str]:
             entries=counted(choice.uncertain, "entry"),
         )
     if choice.loses:
-        lines.append(_("Your choice loses data: {loses}.", loses=choice.loses))
+        lines.append(_("Your choice loses data: {loss}.", loss=choice.loses))
     return [*lines, *(_("Note: {doubt}.", doubt=doubt) for doubt in choice.doubts)]
 
 

@@ -99,7 +99,9 @@ def _summary(body: Element, story: Timeline) -> None:
 
 def _session(body: Element, session: Session, number: int, of: int) -> None:
     title = f"fleetrecover {session.command}" if session.command else _("Incomplete session")
-    SubElement(body, "h2").text = title + (_(" (session {number} of {of})", number=number, of=of) if of > 1 else "")
+    SubElement(body, "h2").text = title + (
+        _(" (session {number} of {total})", number=number, total=of) if of > 1 else ""
+    )
     _facts(
         body,
         [

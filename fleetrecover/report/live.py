@@ -153,7 +153,7 @@ def _duration(seconds: float) -> str:
     ('7 s', '3 min 5 s')
     """
     minutes, rest = divmod(int(seconds), 60)
-    return _("{minutes} min {rest} s", minutes=minutes, rest=rest) if minutes else f"{rest} s"
+    return _("{minutes} min {seconds} s", minutes=minutes, seconds=rest) if minutes else f"{rest} s"
 
 
 def _size(count: int) -> str:

@@ -106,7 +106,7 @@ def _catalogue_row(row: SnapshotRow) -> TableRow:
     notes = [
         *([first.reason] if first.reason else []),
         *([_("of another cluster: none of its members is known here")] if row.foreign else []),
-        *([_("also called {also}", also=", ".join(also))] if also else []),
+        *([_("also called {names}", names=", ".join(also))] if also else []),
     ]
     return TableRow(cells, {2: _COLOURS[row.state]}, joined("; ", notes))
 

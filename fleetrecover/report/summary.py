@@ -45,7 +45,7 @@ def _lost(choice: Mapping[str, Any], diagnosis: Mapping[str, Any]) -> str:
     if (window := diagnosis.get("loss_window")) is not None:
         sentence = LossWindow.between(window.get("start"), window.get("end")).text
         if choice.get("loses"):
-            return _("{window} --survivor discards {loses}.", window=sentence, loses=choice["loses"])
+            return _("{window} --survivor discards {loss}.", window=sentence, loss=choice["loses"])
         return _("{window} The data is the best available, not proven complete.", window=sentence)
     if diagnosis.get("remedy") in ("start", "repair", "finish"):
         return _("nothing: no data was reset")
@@ -83,13 +83,13 @@ def _outage(story: Timeline) -> str:
         if begun is None or found != "quorum-lost":
             continue
         writable = next((end for each in story.sessions if (end := _writable(each)) is not None), None)
-        since = _("at {clock}, when the run began, the cluster was down", clock=_clock(begun))
+        since = _("at {time}, when the run began, the cluster was down", time=_clock(begun))
         if writable is None:
             return _("{since}; the journal does not show it writable again", since=since)
         return _(
-            "{since}; writable again at {clock}, {writable:,.0f} s later",
+            "{since}; writable again at {time}, {writable:,.0f} s later",
             since=since,
-            clock=_clock(writable),
+            time=_clock(writable),
             writable=(writable - begun).total_seconds(),
         )
     return ""

@@ -227,10 +227,10 @@ class Waits:
         if wait.told and how and news and not self.question_open:
             self._say(
                 _(
-                    "   · {node}: {method} after {clock:.1f} s",
+                    "   · {node}: {outcome} after {seconds:.1f} s",
                     node=wait.node,
-                    method=how,
-                    clock=self.clock() - wait.begun,
+                    outcome=how,
+                    seconds=self.clock() - wait.begun,
                 )
             )
 
@@ -258,9 +258,9 @@ class Waits:
                     (each for each in waits if each.node == wait.node and each.whole and each.has_speed(now)), None
                 ):
                     moved = _(
-                        "{done:,.0f} of {whole:,.0f} MB, {seconds:.0f} s left",
+                        "{done:,.0f} of {total:,.0f} MB, {seconds:.0f} s left",
                         done=moving.moved / 1e6,
-                        whole=moving.whole / 1e6,
+                        total=moving.whole / 1e6,
                         seconds=seconds_left(moving, now),
                     )
                     text = formatted("{}: {}", wait.step or text, moved)
@@ -410,7 +410,7 @@ class PatientTransport:
         if not self._waits.verbose:
             text = asked = _("transferring data") if transfer else _("collecting state")
         else:
-            asked = _("running {asked}", asked=asked)
+            asked = _("running {commands}", commands=asked)
         most = None if limit is None or not self._waits.verbose else limit + self._connect
         key = self._waits.begin(host.name, text, asked=asked, limit=most, connect=self._connect)
         how = _("no response")

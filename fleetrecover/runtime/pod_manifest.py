@@ -99,7 +99,11 @@ def _refuse(pod: Mapping[str, Any], own: Mapping[str, Any], name: str) -> None:
     if others or spec.get("initContainers"):
         more = others or [str(each.get("name")) for each in _list(spec, "initContainers")]
         raise Unsupported(
-            _("the pod of manifest {name} has containers other than etcd: {more}", name=name, more=", ".join(more))
+            _(
+                "the pod of manifest {name} has containers other than etcd: {containers}",
+                name=name,
+                containers=", ".join(more),
+            )
         )
     if (own.get("name"), meta.get("namespace") or "default") != (NAME, NAMESPACE):
         where = _(

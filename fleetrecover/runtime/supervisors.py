@@ -73,8 +73,8 @@ def _scheduler(labels: Mapping[str, str]) -> Manager | None:
             return Manager(
                 "scheduler",
                 labels[label],
-                _("is managed by {subject}, which restarts it", subject=what),
-                _("stop it in {subject} first", subject=what),
+                _("is managed by {supervisor}, which restarts it", supervisor=what),
+                _("stop it in {supervisor} first", supervisor=what),
             )
     return None
 
@@ -161,7 +161,7 @@ def _of_starter(starter: Supervisor, container: Container) -> Manager | None:
         "unit",
         starter.name,
         _("is started by the unit {starter}", starter=starter.name),
-        _("lets the container be recovered as usual; {returned}", returned=BACK),
+        _("lets the container be recovered as usual; {afterwards}", afterwards=BACK),
         starter=starter,
         command=manual.disable_unit(starter.name),
     )
@@ -213,8 +213,8 @@ def _by_compose(starter: Supervisor, container: Container) -> Manager | None:
         command = manual.disable_unit(starter.name)
         what = _("runs docker compose on its project {project}", project=project)
         advice = _(
-            "stops it. If that removes the container, the recovery creates another on the same data; {returned}",
-            returned=BACK,
+            "stops it. If that removes the container, the recovery creates another on the same data; {afterwards}",
+            afterwards=BACK,
         )
     return Manager(
         "unit" if starter.kind is SupervisorKind.UNIT else "cron",

@@ -116,7 +116,9 @@ class ServiceManualCommands:
     def get_image(self, image: str) -> str:
         """Return the instruction to install etcd's binaries."""
         program, __, version = image.rpartition(":v")
-        return _("install etcd {version} in {dirname}", version=version, dirname=posixpath.dirname(program or image))
+        return _(
+            "install etcd {version} in {directory}", version=version, directory=posixpath.dirname(program or image)
+        )
 
     def definition(self) -> str:
         """Describe the input that `--like` takes."""
@@ -377,7 +379,7 @@ class Systemd(ServiceDefinitions):
 
     def save_by_copy(self, ctl: Etcdctl, inside: str, work: str, *, need: int) -> Action:
         """Raise Unsupported: a service's data is always on the host's filesystem."""
-        raise Unsupported(_("{inside}, the service's data directory, is not on the host", inside=inside))
+        raise Unsupported(_("{path}, the service's data directory, is not on the host", path=inside))
 
     def schedule_script(
         self, ctl: Etcdctl, name: str, inside: str, on_host: str, paths: SchedulePaths, wanted: Schedule

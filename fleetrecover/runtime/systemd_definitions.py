@@ -57,7 +57,11 @@ class ServiceDefinitions:
     def joins_itself(self, definition: Definition) -> str:
         """Return why k3s and RKE2 cannot be started as a joiner: they add their member themselves."""
         own = self.within(definition)
-        return _("{own} joins only a cluster that has quorum: run `fleetrecover recover` again", own=own) if own else ""
+        return (
+            _("{distribution} joins only a cluster that has quorum: run `fleetrecover recover` again", distribution=own)
+            if own
+            else ""
+        )
 
     def within(self, definition: Definition) -> str:
         """Return "k3s" or "rke2" for an embedded etcd; else empty."""

@@ -142,7 +142,8 @@ def _server(row: ServiceRow, read: Read) -> tuple[Server, bool]:
         server, configured = server_of(own, argv, environment, row.get("running"), read)
     except (FormatError, Unsupported) as error:
         raise FormatError(
-            _("the configuration of {own} could not be read: {error}", own=own, error=error.message), source=row.id
+            _("the configuration of {distribution} could not be read: {error}", distribution=own, error=error.message),
+            source=row.id,
         ) from None
     return replace(server, architecture=row.get("architecture"), has_etcdctl=row.get("etcdctl") != "no"), configured
 

@@ -225,7 +225,7 @@ class BucketStore:
                     _("{url} has {size:,} bytes, and only {room:,} fit", url=url, size=size, room=room),
                     hint=_("set TMPDIR to a larger disk"),
                 )
-            with self._shown(_("download of {basename}", basename=posixpath.basename(url)), size):
+            with self._shown(_("download of {file}", file=posixpath.basename(url)), size):
                 for attempt in range(1, limits.S3_ATTEMPTS + 1):
                     try:
                         for chunk in answer["Body"].iter_chunks(bounds.MIB):

@@ -243,15 +243,15 @@ def select(catalogue: Catalogue, wanted: str) -> SnapshotRow:
         or (len(name) >= 8 and row.first.identity.startswith(name))
     ]
     if not matching:
-        raise InputError(_("there is no snapshot called {wanted}", wanted=wanted), hint=_near(catalogue, name))
+        raise InputError(_("there is no snapshot called {name}", name=wanted), hint=_near(catalogue, name))
     usable = (SnapshotState.WHOLE, SnapshotState.NOT_READ, SnapshotState.UNCHECKED)  # the last two are checked later
     whole = next((rows for state in usable if (rows := [row for row in matching if row.state is state])), None)
     if not whole:
         row = matching[0]
         raise Refused(
             _(
-                "{wanted} is {state}: {reason}; nothing was changed",
-                wanted=wanted,
+                "{name} is {state}: {reason}; nothing was changed",
+                name=wanted,
                 state=row.state.value,
                 reason=row.first.reason or row.first.where,
             ),
@@ -264,7 +264,7 @@ def _near(catalogue: Catalogue, name: str) -> str:
     known = list(dict.fromkeys(known for row in catalogue.rows for known in row.names))
     near = difflib.get_close_matches(name, [*known, *(base_name(each) for each in known)], n=3)
     if near:
-        return _("did you mean {near}?", near=joined(_(" or "), dict.fromkeys(near)))
+        return _("did you mean {suggestion}?", suggestion=joined(_(" or "), dict.fromkeys(near)))
     return _("`fleetrecover snapshot list` shows the available snapshots")
 
 

@@ -57,7 +57,7 @@ class MemberFetcher:
         size = NodeReader(node.host, self.transport).read(commands.file_size(path))
         if not size:
             raise InputError(
-                _("{wanted}: there is no such file", wanted=wanted),
+                _("{path}: there is no such file", path=wanted),
                 hint=_("`fleetrecover diagnose` shows which members still have data, and where"),
             )
         for __ in range(_ATTEMPTS):
@@ -66,7 +66,7 @@ class MemberFetcher:
             except FormatError as error:
                 reason = error.message
         raise Refused(
-            _("{wanted} could not be read: {reason}; nothing was changed", wanted=wanted, reason=reason),
+            _("{path} could not be read: {reason}; nothing was changed", path=wanted, reason=reason),
             hint=_(
                 "if etcd is writing to it, stop etcd with `{stop_command}`, then run the same command again",
                 stop_command=to_stop(self.survey, node),

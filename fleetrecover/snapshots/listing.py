@@ -189,7 +189,7 @@ def named_by_path(catalogue: Catalogue, wanted: str, directory: str) -> str:
     match = posixpath.basename(posixpath.normpath(path))
     if not any(_same_path(path, file, directory) for file in here):
         raise InputError(
-            _("{wanted}: there is no such file here or on the nodes", wanted=wanted),
+            _("{path}: there is no such file here or on the nodes", path=wanted),
             hint=_("`fleetrecover snapshot list` shows what is on the nodes. Pass a snapshot's name without the path"),
         )
     return f"{match}@{node}" if node else match

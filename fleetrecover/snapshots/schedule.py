@@ -182,7 +182,7 @@ def problem_of(status: ScheduleStatus) -> str:
             behind=status.most - status.revision,
         )
     if status.good is not None and status.clock - status.good > LATE * max(status.every, 60):
-        return _("the last good snapshot is {clock:,.0f} min old", clock=(status.clock - status.good) / 60)
+        return _("the last good snapshot is {minutes:,.0f} min old", minutes=(status.clock - status.good) / 60)
     return ""
 
 

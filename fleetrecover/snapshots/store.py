@@ -106,7 +106,7 @@ def obtain_copy(store: SnapshotStore, file: SnapshotCopy, directory: Path) -> Ob
 def obtain_local(path: Path, directory: Path) -> Obtained:
     """Prepare a local snapshot for a restore. Raises InputError, FormatError, Refused."""
     if not path.is_file():
-        raise InputError(_("{wanted}: there is no such file", wanted=path))
+        raise InputError(_("{path}: there is no such file", path=path))
     return obtain_copy(LocalStore(path.parent), _local_copy(path), directory)
 
 
@@ -130,8 +130,8 @@ def obtain(
             reasons.append(formatted("{}: {}", file.where, error.message))
     raise Refused(
         _(
-            "{wanted} could not be read: {reason}; nothing was changed",
-            wanted=row.names[0],
+            "{path} could not be read: {reason}; nothing was changed",
+            path=row.names[0],
             reason=joined("; ", reasons),
         )
     )

@@ -113,7 +113,7 @@ class BumpSeed(Step):
             *(action.command.display for action in self.finish()),
         )
         return Explained(
-            _("{text} by {bump:,} on a copy, and mark older revisions compacted", text=self.words, bump=self.bump),
+            _("{step} by {bump:,} on a copy, and mark older revisions compacted", step=self.words, bump=self.bump),
             commands,
             _("{need:,.0f} MB and a margin are free", need=2 * self.need / 1e6),
             _("a .snap file covers entry {index}, and the database has the new revision", index=self.end.index),
@@ -154,7 +154,7 @@ class RestoreAndBump(Step):
     def explain(self, rt: Runtime) -> Explained:
         restore = (action.command.display for action in self.restore(rt))
         return Explained(
-            _("{text} by {bump:,}, next to the old data", text=self.words, bump=self.bump),
+            _("{step} by {bump:,}, next to the old data", step=self.words, bump=self.bump),
             (*restore, bump.patch_shown(self.paths, self.staged), self.finish().command.display),
             "",
             _("the database has the new revision"),

@@ -104,8 +104,8 @@ class EnsureImage(Step, OwnAffair):
         commands = (
             rt.has_image(self.image).command.display.strip(),
             _(
-                "{display}   (on {source}, piped to this node)",
-                display=rt.save_image(self.image).display.strip(),
+                "{command}   (on {source}, piped to this node)",
+                command=rt.save_image(self.image).display.strip(),
                 source=self.source,
             ),
             rt.load_image(self.image, self.image_id).command.display,
@@ -288,15 +288,15 @@ class GiveNameBack(ActionStep):
 
     def explain(self, rt: Runtime) -> Explained:
         title = _(
-            "rename {noun} {was} back to {name} while etcd keeps running",
+            "rename {noun} {old_name} back to {name} while etcd keeps running",
             noun=rt.hand.noun,
-            was=self.was,
+            old_name=self.was,
             name=self.name,
         )
         return self.said(title, _("the name is free"), _("the name is restored"), rt=rt)
 
     def told(self) -> str:
-        return _("{name}, was {was}", name=self.name, was=self.was)
+        return _("{name}, was {old_name}", name=self.name, old_name=self.was)
 
 
 @dataclass(frozen=True)
@@ -459,7 +459,9 @@ class RemoveKept(ActionStep):
         return tuple(rt.remove_kept(cid, name) for cid, name in self.containers)
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said(_("remove {value}", value=self.told()), _("it is not running"), _("it is removed"), rt=rt)
+        return self.said(
+            _("remove {containers}", containers=self.told()), _("it is not running"), _("it is removed"), rt=rt
+        )
 
     def told(self) -> str:
         return ", ".join(name for _, name in self.containers)

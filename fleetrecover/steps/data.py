@@ -44,7 +44,7 @@ class KeepData(ActionStep):
 
     def explain(self, rt: Runtime) -> Explained:
         return self.said(
-            _("move the contents of the data directory to {position}", position=self.paths.at(self.part)),
+            _("move the contents of the data directory to {path}", path=self.paths.at(self.part)),
             _("no etcd is using the data"),
             _("the backup exists and the data directory is empty"),
             rt=rt,

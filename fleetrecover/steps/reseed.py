@@ -130,8 +130,8 @@ class BootSeed(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         copied = _(
-            "copy the staged data to {position}, with its WAL in term {term}: {removals}",
-            position=self.paths.at("booted"),
+            "copy the staged data to {path}, with its WAL in term {term}: {removals}",
+            path=self.paths.at("booted"),
             term=self.seed.term,
             removals=removals(self.seed),
         )

@@ -29,7 +29,7 @@ class AssemblePair(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         base = self.pair.base
-        copy = _("copy {base} to {position}/member/snap/db", base=base.label, position=self.paths.at(salvage.SCRATCH))
+        copy = _("copy {base} to {path}/member/snap/db", base=base.label, path=self.paths.at(salvage.SCRATCH))
         commands = (
             salvage.begin(self.paths, self.need).command.display,
             copy,

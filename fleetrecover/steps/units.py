@@ -87,7 +87,7 @@ class ReleaseUnit(Step):
         if self.starts and self.remakes:
             how += _(", which recreates {name} with the unit's own command on the current data", name=self.name)
         after = _("a linearizable read succeeds") if self.waits else ""
-        return said(_("unblock the unit {unit}: {method}", unit=self.unit, method=how), [self.release(rt)], "", after)
+        return said(_("unblock the unit {unit}: {action}", unit=self.unit, action=how), [self.release(rt)], "", after)
 
     def longest_wait(self) -> float:
         return limits.HEALTHY if self.waits else 0.0

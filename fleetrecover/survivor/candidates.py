@@ -135,10 +135,14 @@ def _disqualify_one(candidate: Candidate, everyone: frozenset[int], gone: frozen
         )
     if own in gone:
         return Disqualified(
-            host, "removed-member", _("{host} has the data of member {own:x}, which was removed", host=host, own=own)
+            host,
+            "removed-member",
+            _("{host} has the data of member {member_id:x}, which was removed", host=host, member_id=own),
         )
     return Disqualified(
-        host, "older-membership", _("{host} has the data of member {own:x}, which is not a voter", host=host, own=own)
+        host,
+        "older-membership",
+        _("{host} has the data of member {member_id:x}, which is not a voter", host=host, member_id=own),
     )
 
 
@@ -169,10 +173,10 @@ def _grafted(voting: Sequence[Candidate]) -> list[Disqualified]:
             each.host,
             "grafted",
             _(
-                "{host}'s WAL mixes two histories, because wiped members voted: entry {grafted} starts a term without "
+                "{host}'s WAL mixes two histories, because wiped members voted: entry {entry_index} starts a term without "
                 "that leader's first entry",
                 host=each.host,
-                grafted=each.log.grafted,
+                entry_index=each.log.grafted,
             ),
         )
         for each in voting

@@ -51,9 +51,9 @@ def discount_earlier_runs(survey: Survey, choice: Choice | NoChoice) -> Choice |
     given_up = next((k.run for k in chosen.open_keeps() if k.original and k.pin and k.pin.kind == Remedy.REPAIR), None)
     if given_up is not None and not chosen.has_member:
         text = _(
-            "writes since run {given_up} backed up {chosen}'s data: the cluster had quorum without {chosen}",
+            "writes since run {given_up} backed up {survivor}'s data: the cluster had quorum without {survivor}",
             given_up=given_up,
-            chosen=chosen.name,
+            survivor=chosen.name,
         )
         return replace(choice, proof=ProofKind.BEST, may_miss=(*choice.may_miss, text))
     if unproven := _unproven_source(chosen):

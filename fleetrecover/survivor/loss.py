@@ -125,11 +125,11 @@ def may_miss(choice: Choice, survey: Survey, known: Sequence[ClusterMember]) -> 
     if len(choice.missing) >= needed:
         who = _("{needed} of {missing}", needed=needed, missing=joined(", ", choice.missing))
         who = joined(_(" and "), choice.missing) if len(choice.missing) == needed == 2 else who
-        sentences.append(_("Only writes that {user} committed without the readable members are at risk", user=who))
+        sentences.append(_("Only writes that {hosts} committed without the readable members are at risk", hosts=who))
     if (stopped := _last_stop(survey, choice.missing, known)) is not None:
         moment, evidence, label = stopped
         sentences.append(
-            _("{label} was seen last, {time} ({subject})", label=label, time=iso(moment), subject=evidence)
+            _("{label} was seen last, {time} ({evidence})", label=label, time=iso(moment), evidence=evidence)
         )
     log = survey.node(choice.survivor).log
     if window.last_write is None and log is not None and (failed := log.hard_state.term - log.last.term) > 0:

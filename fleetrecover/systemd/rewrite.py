@@ -97,9 +97,9 @@ def files(spec: UnitSpec) -> tuple[str, ...]:
 def check_isolated(spec: UnitSpec) -> None:
     """Raise Refused unless the service has a private network and no autostart."""
     if not spec.isolated:
-        raise Refused(_("{spec}.service must be isolated, but it uses the host's network", spec=spec.name))
+        raise Refused(_("{unit}.service must be isolated, but it uses the host's network", unit=spec.name))
     if spec.policy != "no":
-        raise Refused(_("{spec}.service must be isolated, but it starts at boot", spec=spec.name))
+        raise Refused(_("{unit}.service must be isolated, but it starts at boot", unit=spec.name))
 
 
 def masked(spec: UnitSpec) -> UnitSpec:

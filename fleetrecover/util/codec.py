@@ -143,7 +143,7 @@ def _plain(data: Any, hint: type, place: str) -> Any:
     # in Python True is an int
     if not isinstance(data, hint) or (isinstance(data, bool) and hint is not bool):
         raise Malformed(
-            _("{place}: expected {kind}, found {subject}", place=place, kind=hint.__name__, subject=_what(data))
+            _("{place}: expected {kind}, found {found}", place=place, kind=hint.__name__, found=_what(data))
         )
     return data
 
@@ -239,13 +239,13 @@ def _little(numbers: array[int]) -> array[int]:
 
 def _listed(data: Any, place: str) -> list[Any]:
     if not isinstance(data, list):
-        raise Malformed(_("{place}: expected a list, found {subject}", place=place, subject=_what(data)))
+        raise Malformed(_("{place}: expected a list, found {found}", place=place, found=_what(data)))
     return data
 
 
 def _table(data: Any, place: str) -> dict[str, Any]:
     if not isinstance(data, dict):
-        raise Malformed(_("{place}: expected an object, found {subject}", place=place, subject=_what(data)))
+        raise Malformed(_("{place}: expected an object, found {found}", place=place, found=_what(data)))
     return data
 
 

@@ -32,7 +32,7 @@ def read_bytes(path: Path, limit: int) -> bytes:
             if len(data) <= limit:
                 return bytes(data)
     shown = f"{limit // bounds.MIB} MiB" if limit % bounds.MIB == 0 else _("{limit:,} bytes", limit=limit)
-    raise OSError(errno.EFBIG, _("larger than the limit of {shown}", shown=shown), str(path))
+    raise OSError(errno.EFBIG, _("larger than the limit of {limit}", limit=shown), str(path))
 
 
 def read_text(path: Path, limit: int, *, hint: str | None = None) -> str:

@@ -39,14 +39,14 @@ def understood(source: str, read: Callable[[], T]) -> T:
         raise
     except Exception as error:
         LOG.debug("%s: cannot parse the response", source, exc_info=True)
-        raise FormatError(_("unexpected content: {subject}", subject=_what(error)), source=source) from error
+        raise FormatError(_("unexpected content: {error}", error=_what(error)), source=source) from error
 
 
 def internal_error(error: Exception) -> FleetRecoverError:
     """Return the error for an unexpected exception outside a parser, which `understood` does not blame on a node."""
     LOG.debug("internal error", exc_info=error)
     return FleetRecoverError(
-        _("internal error on this machine: {subject}", subject=_what(error)),
+        _("internal error on this machine: {error}", error=_what(error)),
         hint=_("this is a bug in fleetrecover. Run the same command with -v to see the traceback"),
     )
 

@@ -53,7 +53,7 @@ def match_run(wanted: str, runs: Collection[str], *, where: str) -> str:
         )
     if not known:
         raise InputError(
-            _("run {wanted} is not known: there is no run {location}", wanted=wanted, location=where),
+            _("run {run} is not known: there is no run {location}", run=wanted, location=where),
             hint=_("`fleetrecover runs` lists them"),
         )
     if wanted == LAST:
@@ -68,17 +68,17 @@ def match_run(wanted: str, runs: Collection[str], *, where: str) -> str:
         shown = ", ".join(found[-NEAREST:])
         raise InputError(
             _(
-                "run {wanted} is ambiguous: it matches {count} runs {location}",
-                wanted=wanted,
+                "run {run} is ambiguous: it matches {count} runs {location}",
+                run=wanted,
                 count=len(found),
                 location=where,
             ),
-            hint=_("among them: {shown}", shown=shown),
+            hint=_("among them: {runs}", runs=shown),
         )
     near = ", ".join(nearest(wanted, known))
     raise InputError(
-        _("run {wanted} is not known {location}", wanted=wanted, location=where),
-        hint=_("closest matches: {near}; `fleetrecover runs` lists them all", near=near),
+        _("run {run} is not known {location}", run=wanted, location=where),
+        hint=_("closest matches: {suggestion}; `fleetrecover runs` lists them all", suggestion=near),
     )
 
 

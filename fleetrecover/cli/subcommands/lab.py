@@ -137,11 +137,11 @@ def render(now: LabStatus) -> str:
         "\n",
         [
             told(
-                _("lab {now}: etcd {version}, {inventory}", now=now.name, version=now.version, inventory=now.inventory)
+                _("lab {lab}: etcd {version}, {inventory}", lab=now.name, version=now.version, inventory=now.inventory)
                 if now.complete
                 else _(
-                    "lab {now} (not finished): etcd {version}, {inventory}",
-                    now=now.name,
+                    "lab {lab} (not finished): etcd {version}, {inventory}",
+                    lab=now.name,
                     version=now.version,
                     inventory=now.inventory,
                 )
@@ -174,7 +174,7 @@ def break_(
     """Inject a fault on a host, or clear one."""
     if what not in BREAKAGES:
         raise UsageError(
-            _("unknown fault {subject!r}", subject=what), hint=_("one of: {choices}", choices=", ".join(FAULTS))
+            _("unknown fault {fault!r}", fault=what), hint=_("one of: {choices}", choices=", ".join(FAULTS))
         )
     BREAKAGES[what](rehearsal.Lab.load(name, progress=_tell), host)
-    _tell(_("{host}: {subject} done", host=host, subject=what))
+    _tell(_("{host}: {fault} done", host=host, fault=what))

@@ -416,5 +416,5 @@ def step(
         prose(settings.out, _("{task}: not needed; {details}", task=task, details=result_text))
     else:
         prose(
-            settings.out, _("{task}: done on {done}; {details}", task=task, done=", ".join(done), details=result_text)
+            settings.out, _("{task}: done on {hosts}; {details}", task=task, hosts=", ".join(done), details=result_text)
         )

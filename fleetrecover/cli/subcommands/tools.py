@@ -56,9 +56,9 @@ def run_config(
     if run := set_aside_by(found.name):
         own = found.name.partition(KEPT_INFIX)[0]
         notice = _(
-            "run {run} has fenced it: its original name is {own}, and the run restores its restart policy at the end",
+            "run {run} has fenced it: its original name is {name}, and the run restores its restart policy at the end",
             run=run,
-            own=own,
+            name=own,
         )
         prose(settings.err, notice)
 

@@ -68,10 +68,10 @@ def _file_finding(survey: Survey, node: NodeFacts, fault: FileFault) -> Finding:
         advice = _("only RKE can issue its certificate, and only once the cluster is available without it")
         if len(survey.healthy) >= quorum(len(survey.nodes)):
             advice = _(
-                "if {node} is new, put it in cluster.yml in place of the old host and run `{up}`, which issues its "
+                "if {node} is new, put it in cluster.yml in place of the old host and run `{rke_up}`, which issues its "
                 "certificate and adds the member. In Rancher, delete the old node and register this one",
                 node=node.name,
-                up=manual.rke_up(),
+                rke_up=manual.rke_up(),
             )
         elif survey.healthy:
             advice = rke_advice([each.name for each in survey.nodes if not each.healthy])

@@ -86,7 +86,7 @@ def explained_by_damage(survey: Survey, no_survivor: Finding) -> Finding:
         return no_survivor
     found = damage_finding(survey, max(damaged, key=lambda node: bool(node.check and node.check.last_resort)))
     advice = (
-        suggest("{first}. Otherwise: {then}", first=found.advice, then=no_survivor.advice)
+        suggest("{first}. Otherwise: {advice}", first=found.advice, advice=no_survivor.advice)
         if found.advice
         else no_survivor.advice
     )
@@ -150,7 +150,9 @@ def with_outliers(survey: Survey, hashes: Hashes, survivor: str | None = None) -
             return node
         return replace(
             node,
-            check=DataCheck(_("content differs from that of {same}: {differs}", same=", ".join(same), differs=differs)),
+            check=DataCheck(
+                _("content differs from that of {hosts}: {difference}", hosts=", ".join(same), difference=differs)
+            ),
         )
 
     shown = {} if by_quorum else {name: found[0] if found else None for name, found in hashes.found.items()}

@@ -69,7 +69,11 @@ def _unusable(survey: Survey, node: NodeFacts, wanted: tuple[int, ...]) -> str |
         return local.problem
     # A 32-bit ARM kernel names its revision, as in armv7l.
     if not server.architecture.startswith(local.architecture):
-        return _("they are built for {built}, not {needed}", built=local.architecture, needed=server.architecture)
+        return _(
+            "they are built for {architecture}, not {needed}",
+            architecture=local.architecture,
+            needed=server.architecture,
+        )
     if local.version and wanted and version_numbers(local.version, 2) != wanted:
         return _("they are etcd {found}, not {wanted}", found=local.version, wanted=version_text(wanted))
     return ""

@@ -140,7 +140,7 @@ def _after_dead_hosts(survey: Survey, dead: frozenset[str], lost: Sequence[str],
 def may_hold_member(survey: Survey, node: NodeFacts, lost: Sequence[str]) -> str:
     """Return the advice for an unreadable host that may hold a member without a host, since disks get swapped."""
     back = _restore_access(survey, node) if ssh_responds(node) else _("bring {node} back", node=node.name)
-    return _("{returned}: it may have the data of {lost}", returned=back, lost=joined(_(" or "), lost))
+    return _("{advice}: it may have the data of {lost}", advice=back, lost=joined(_(" or "), lost))
 
 
 REPAIR_ADVICE = N_("`{recover}` repairs it, with no reset")
@@ -473,8 +473,8 @@ def refuse_living_dead(survey: Survey, wish: RecoverOptions) -> None:
     raise Refused.unchanged(
         _("{details}; --dead is for hosts that are powered off", details=evidence),
         hint=_(
-            "leave {text} out: {alive}",
-            text=words,
+            "leave {options} out: {alive}",
+            options=words,
             alive=joined(_(" and "), (_dead_advice(survey, node) for node in alive)),
         ),
     )

@@ -215,9 +215,9 @@ def _cure(kind: _Kind, version: tuple[int, ...], survey: Survey, members: Iterab
             return save_and_restore_advice(serves=True)
         named = joined(_(" or "), (hex_id(member.id) for member in members))
         return _(
-            "do not remove {named} (etcdctl member remove): that would crash every etcd. Instead run {advice}, "
+            "do not remove {members} (etcdctl member remove): that would crash every etcd. Instead run {advice}, "
             "without the stale member",
-            named=named,
+            members=named,
             advice=save_and_restore_advice(serves=True),
         )
     if version >= CURES:

@@ -206,10 +206,10 @@ def _members(groups: Groups, group: str, source: Path) -> list[str]:
         known = ", ".join(sorted(name for name in groups.groups if name not in ("all", "ungrouped"))) or "none"
         raise InputError(
             _(
-                "{source}: no group {group} in this Ansible inventory (groups: {known})",
+                "{source}: no group {group} in this Ansible inventory (groups: {groups})",
                 source=source,
                 group=group,
-                known=known,
+                groups=known,
             ),
             hint=_(
                 "name the group of the etcd hosts with --group. If this is an RKE cluster.yml, its name must end in "

@@ -34,9 +34,7 @@ def read_text(path: Path) -> str:
     try:
         if not path.is_file():
             raise InputError(
-                _("{path} is not a file", path=path)
-                if path.exists()
-                else _("{wanted}: there is no such file", wanted=path)
+                _("{path} is not a file", path=path) if path.exists() else _("{path}: there is no such file", path=path)
             )
     except OSError as error:
         raise input_files.unreadable(path, error) from error

@@ -42,9 +42,9 @@ def read_ini(text: str, into: Groups) -> None:
         if name not in reading.declared:
             raise ValueError(
                 _(
-                    "line {number}: [{method}] refers to the undefined group {name}. Add a line [{name}]",
+                    "line {number}: [{section}] refers to the undefined group {name}. Add a line [{name}]",
                     number=number,
-                    method=how,
+                    section=how,
                     name=name,
                 )
             )

@@ -142,10 +142,10 @@ def stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
         stage("keep", _("Back up data directories"), keeping, reseed.hosts),
         assemble_stage(ctx),
         bumping,
-        stage("seed", _("Copy and test {survivor_node}'s data", survivor_node=ctx.survivor_node.name), seeding, hosts),
+        stage("seed", _("Copy and test {survivor}'s data", survivor=ctx.survivor_node.name), seeding, hosts),
         stage(
             FIRST,
-            _("Install data on {survivor_node}", survivor_node=ctx.survivor_node.name),
+            _("Install data on {survivor}", survivor=ctx.survivor_node.name),
             first,
             [ctx.survivor_node.name],
         ),
@@ -208,9 +208,9 @@ def _note_risks(ctx: PlanContext) -> None:
     for alarm in (each for each in (db.alarms if db is not None else ()) if each.kind != NOSPACE):
         ctx.notes.append(
             _(
-                "the alarm {kind} is active in {survivor_node}'s data, and will be active on every member",
+                "the alarm {kind} is active in {survivor}'s data, and will be active on every member",
                 kind=alarm.kind,
-                survivor_node=ctx.survivor_node.name,
+                survivor=ctx.survivor_node.name,
             )
         )
 
@@ -219,9 +219,7 @@ def resume_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     """Resume after the survivor has adopted its new data. Every other member has adopted its own, or has it staged."""
     run_dir, log = ctx.run_dir(ctx.survivor_node), ctx.survivor_node.log
     if run_dir is None or run_dir.proof is None or log is None:
-        raise Refused(
-            _("{survivor_node}: cannot read the data that the run installed", survivor_node=ctx.survivor_node.name)
-        )
+        raise Refused(_("{survivor}: cannot read the data that the run installed", survivor=ctx.survivor_node.name))
     ready: list[NodeFacts] = []
     adopted: list[str] = []
     adopting: list[list[Step]] = []

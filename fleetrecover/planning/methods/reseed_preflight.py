@@ -203,9 +203,9 @@ def _fleet(survey: Survey, found: ReseedSpec) -> Iterator[Refusal]:
     wrong = misplaced(survey, [target.member for target in found.heirs])
     for one in wrong:
         text = _(
-            "{host} has the data of a member whose peer URL is that of {named}",
+            "{host} has the data of a member whose peer URL is that of {names}",
             host=one.host,
-            named=", ".join(one.named),
+            names=", ".join(one.named),
         )
         yield Refusal(one.host, "wrong-host", text)
     yield from _duplicate_members(survey)
@@ -247,8 +247,8 @@ def _versions(survey: Survey, found: ReseedSpec) -> Iterator[Refusal]:
             None,
             "version-untried",
             _(
-                "reseed is tested on etcd {tried}, and this version is {version}",
-                tried=tried,
+                "reseed is tested on etcd {tested_versions}, and this version is {version}",
+                tested_versions=tried,
                 version=version or _("not known"),
             ),
         )
@@ -375,7 +375,7 @@ def _host(survey: Survey, node: NodeFacts, member: ClusterMember, survivor: Node
         )
     if data.inner:
         yield Refusal(
-            name, "scattered", _("{name}: in its data directory, {inner}", name=name, inner=", ".join(data.inner))
+            name, "scattered", _("{name}: in its data directory, {paths}", name=name, paths=", ".join(data.inner))
         )
     if why := missing_token(survey, node, survivor):
         yield Refusal(name, "no-token", why)
@@ -411,9 +411,9 @@ def _definition(survey: Survey, node: NodeFacts, member: ClusterMember, survivor
         yield Refusal(node.name, "opaque", text)
     elif own.peer_urls and not _endpoints(own.peer_urls) & _endpoints(member.peer_urls):
         text = _(
-            "{node}: {own} advertises {own_peer_urls}, but its member is registered at {member_peer_urls}",
+            "{node}: {instance} advertises {own_peer_urls}, but its member is registered at {member_peer_urls}",
             node=node.name,
-            own=own.name,
+            instance=own.name,
             own_peer_urls=", ".join(own.peer_urls),
             member_peer_urls=", ".join(member.peer_urls),
         )
@@ -447,7 +447,7 @@ def _cannot_build(survey: Survey, node: NodeFacts, member: ClusterMember, surviv
     if type(rt) is not type(runtime_of(survey.fleet, survivor.host)):
         return _("{survivor} runs etcd in another way", survivor=survivor.name)
     if rt.within(model.spec):
-        return _("{within} has to be installed there first", within=rt.within(model.spec))
+        return _("{program} has to be installed there first", program=rt.within(model.spec))
     if left := [c.name for c in node.containers if c.role is not Role.QUARANTINE]:
         return _("an unfinished run left {left} there", left=left[0])
     try:

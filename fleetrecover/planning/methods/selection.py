@@ -129,16 +129,16 @@ def _for_distribution(within: str, options: RecoverOptions, reseeding: ReseedSpe
     if options.method != AUTO or options.work_dir is not None:
         raise Refused.unchanged(
             _(
-                "a reset cannot add members to {within}, whose servers manage their own membership",
-                within=within,
+                "a reset cannot add members to {distribution}, whose servers manage their own membership",
+                distribution=within,
             ),
             hint=_("drop --method and --work-dir to reseed each server under its own member id"),
         )
     if not isinstance(reseeding, ReseedSpec):
         raise Refused.unchanged(
             _(
-                "cannot reseed {within}'s servers, and no other method supports them: {reasons}",
-                within=within,
+                "cannot reseed {distribution}'s servers, and no other method supports them: {reasons}",
+                distribution=within,
                 reasons=join_reasons(reseeding),
             ),
             hint=_(
@@ -146,5 +146,6 @@ def _for_distribution(within: str, options: RecoverOptions, reseeding: ReseedSpe
             ),
         )
     return Method(
-        RESEED, _("{within}'s servers manage their own membership, so each gets a copy of the data", within=within)
+        RESEED,
+        _("{distribution}'s servers manage their own membership, so each gets a copy of the data", distribution=within),
     )
