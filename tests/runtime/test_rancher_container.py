@@ -5,34 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fleetrecover.commands.rancher import HOME
-from fleetrecover.model import Host
-from fleetrecover.runtime.container_facts import containers_in
-from tests.fakes.local import LocalTransport
-
-K3S = "k3s/server/db/etcd"
-
-
-def inspected(volume, name="rancher", state="exited", tag="v2.4.3", created="2020", labels=None):
-    config = {"Image": f"rancher/rancher:{tag}", "Entrypoint": ["entrypoint.sh"], "WorkingDir": HOME, "Labels": labels}
-    return {
-        "Id": name,
-        "Name": f"/{name}",
-        "Created": created,
-        "Path": "entrypoint.sh",
-        "Args": [],
-        "State": {"Status": state},
-        "Config": config,
-        "HostConfig": {"Binds": [f"{volume}:{HOME}"], "NetworkMode": "default"},
-        "Mounts": [{"Type": "bind", "Source": str(volume), "Destination": HOME, "RW": True}],
-    }
-
-
-def found(*documents):
-    def read(probe):
-        [result] = LocalTransport().batch(Host("here", "127.0.0.1"), [probe.command])
-        return probe.parse(result)
-
-    return containers_in("docker", documents, read)
+from tests.runtime.builders import K3S, found, inspected
 
 
 @pytest.mark.parametrize("data", ["etcd", "management-state/etcd", K3S])

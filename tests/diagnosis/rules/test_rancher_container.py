@@ -12,7 +12,7 @@ from fleetrecover.inventory.from_node import from_node
 from fleetrecover.runtime.rancher_container import STANDS_IN_FOR
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, members, node, status, survey
-from tests.runtime.test_rancher_container import K3S, found, inspected
+from tests.runtime.builders import K3S, found, inspected
 
 
 @pytest.mark.parametrize(
