@@ -11,7 +11,7 @@ FILES = [path.relative_to(ROOT) for path in sorted(ROOT.glob("fleetrecover/**/*.
 
 
 @pytest.mark.parametrize("path", FILES, ids=str)
-def test_the_examples_give_what_they_show(path):
+def test_the_doctests_pass(path):
     name = ".".join(path.with_suffix("").parts).removesuffix(".__init__")
     result = doctest.testmod(importlib.import_module(name), verbose=False, optionflags=doctest.ELLIPSIS)
     assert result.attempted > 0

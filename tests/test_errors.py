@@ -29,13 +29,13 @@ def every_error(top: type[FleetRecoverError]) -> Iterator[type[FleetRecoverError
         yield from every_error(each)
 
 
-def test_a_remote_error_is_never_a_fault_of_the_program() -> None:
+def test_every_remote_error_exits_12() -> None:
     assert WaitTimeout in set(every_error(RemoteError))
     for kind in every_error(RemoteError):
         assert kind.code == 12, kind
 
 
-def test_the_tree_in_the_modules_text_is_the_tree() -> None:
+def test_the_module_docstring_lists_every_error_class() -> None:
     text = errors.__doc__ or ""
     for kind in every_error(FleetRecoverError):
         if kind.__module__ == errors.__name__:
@@ -51,7 +51,7 @@ def test_the_tree_in_the_modules_text_is_the_tree() -> None:
         OddAnswer("etcd1", "machine: what"),
     ],
 )
-def test_after_a_change_it_is_a_stop_part_way(error: RemoteError) -> None:
+def test_a_remote_error_after_a_change_exits_21(error: RemoteError) -> None:
     with pytest.raises(StoppedPartWay) as caught, changing("run it again"):
         raise error
     assert caught.value.code == 21
@@ -61,12 +61,12 @@ def test_after_a_change_it_is_a_stop_part_way(error: RemoteError) -> None:
     assert caught.value.__cause__ is error
 
 
-def test_other_errors_are_what_they_are_after_a_change_too() -> None:
+def test_other_errors_keep_their_type_after_a_change() -> None:
     with pytest.raises(CheckFailed), changing():
         raise CheckFailed("x")
 
 
-def test_an_odd_answer_names_the_node_and_what_it_was_asked_once() -> None:
+def test_a_malformed_response_error_names_node_and_probe_once() -> None:
     plain = OddAnswer.of("etcd1", FormatError("too long", source="db", offset=7), "ranges")
     assert (plain.message, plain.reason, plain.host) == (
         "etcd1: ranges: db at offset 7: too long",

@@ -17,7 +17,7 @@ def keep(**more: object) -> RunDir:
     return replace(RunDir(RUN, f"/var/lib/etcd.fleetrecover/{RUN}", pin), **more)  # type: ignore[arg-type]
 
 
-def test_what_a_run_has_made_is_the_nodes_own_once_the_run_is_closed() -> None:
+def test_a_container_created_by_a_run_becomes_the_original_once_the_run_closes() -> None:
     for keeps, own in (
         ([keep()], False),
         ([keep(finished=True)], True),
@@ -29,18 +29,18 @@ def test_what_a_run_has_made_is_the_nodes_own_once_the_run_is_closed() -> None:
         assert (node(1, containers=(found,)).original("etcd") == found) is own
 
 
-def test_a_quarantine_is_never_anybodys_own() -> None:
+def test_an_isolated_container_never_becomes_the_original() -> None:
     [found] = settle([container(labels={RUN_LABEL: RUN, ROLE_LABEL: Role.QUARANTINE.value})], [])
     assert found.role is Role.QUARANTINE
 
 
-def test_set_aside_by_a_later_run() -> None:
+def test_a_container_fenced_by_a_later_run_belongs_to_that_run() -> None:
     later = replace(OURS, name="etcd.fleetrecover-r20270101T000000Z-0123--")
     [found] = settle([later], [keep(finished=True)])
     assert (found.run, found.kept_name) == ("r20270101T000000Z-0123", "etcd")
 
 
-def test_of_two_that_were_set_aside_the_one_that_the_run_found() -> None:
+def test_of_two_fenced_containers_the_recorded_one_is_the_original() -> None:
     old = container("exited", id="a" * 64, name=f"etcd.fleetrecover-{RUN}", created="2026-01-01T00:00:00Z")
     new = container("exited", id="b" * 64, name=f"etcd.fleetrecover-{RUN}-", created="2026-02-01T00:00:00Z")
     found = node(1, containers=(old, new), keeps=(keep(names={"a" * 64: "etcd"}),))
@@ -48,7 +48,7 @@ def test_of_two_that_were_set_aside_the_one_that_the_run_found() -> None:
     assert node(1, containers=(old, new)).original("etcd") == new
 
 
-def test_of_two_that_the_run_found_the_one_that_stood_in_its_place_then() -> None:
+def test_of_two_recorded_containers_the_one_then_named_etcd_is_the_original() -> None:
     """The other had been set aside by an earlier run, for good: it carries the force flag."""
     earlier = "r20250101T000000Z-0123"
     first = container("exited", id="a" * 64, name=f"etcd.fleetrecover-{earlier}", created="2026-02-01T00:00:00Z")

@@ -17,9 +17,7 @@ KINDS = ("kill", "power", "cut", "dockerd", "dockerd-crash", "none")
 @pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("mend_after", [None, 3.0])
 @pytest.mark.parametrize("elsewhere", [False, True])
-def test_each_kind_of_fault_can_be_laid_over_the_program(
-    tmp_path: Path, mend_after: float | None, elsewhere: bool
-) -> None:
+def test_each_kind_of_fault_can_be_injected(tmp_path: Path, mend_after: float | None, elsewhere: bool) -> None:
     words = []
     for kind in KINDS:
         fault = Fault("no-lab", Point("Join", "etcd2", "run etcd"), kind, "etcd2", "during", 0.1, mend_after, elsewhere)
@@ -33,7 +31,7 @@ def test_each_kind_of_fault_can_be_laid_over_the_program(
     assert (done.returncode, done.stderr) == (0, "")
 
 
-def test_a_point_is_the_same_in_every_run() -> None:
+def test_a_fault_point_has_the_same_name_in_every_run() -> None:
     """Else a fault at a command that is named by its run would never strike, and its cell would prove nothing."""
     first, second = (RUN_ID.sub("", f"run etcd-quarantine-{run}") for run in (new_run(), new_run()))
     assert first == second == "run etcd-quarantine"

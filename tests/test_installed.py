@@ -75,7 +75,7 @@ def clean_root(tmp_path: Path) -> Iterator[Path]:
     shutil.rmtree(root)
 
 
-def test_the_debian_package_in_a_clean_root_without_network(clean_root: Path) -> None:
+def test_the_debian_package_installs_and_runs_offline_in_a_clean_root(clean_root: Path) -> None:
     """`dpkg -i` is all; every command starts, one that imports everything too."""
 
     def inside(*argv: str) -> subprocess.CompletedProcess[str]:
@@ -106,7 +106,7 @@ def test_the_debian_package_in_a_clean_root_without_network(clean_root: Path) ->
     assert not list(clean_root.glob("usr/**/*fleetrecover*")), "it goes without a trace"
 
 
-def test_the_wheel_by_pipx_and_by_uv(tmp_path: Path) -> None:
+def test_the_wheel_installs_with_pipx_and_uv(tmp_path: Path) -> None:
     house = wheelhouse(tmp_path)
     for program in (pipx(house, tmp_path / "pipx"), installed_by_uv(house, tmp_path / "uv")):
         clean = {"PATH": os.defpath, "HOME": str(tmp_path)}

@@ -362,6 +362,6 @@ def test_only_the_runtime_reads_the_container_cli_setting():
         assert ".etcd.cli" not in MODULES[module].read_text(), module
 
 
-def test_the_mock_kubelet_imports_nothing_of_ours():
+def test_the_mock_kubelet_does_not_import_fleetrecover():
     """It is copied to a lab host and runs there alone."""
     assert not [node for node in nodes_of("fleetrecover.lab.kubelet", ast.ImportFrom) if "fleetrecover" in node.module]

@@ -46,18 +46,18 @@ def test_every_limit_has_a_reason(module: object) -> None:
     assert [row.name for row in rows(module) if not row.reason] == []  # type: ignore[arg-type]
 
 
-def test_the_page_is_what_the_code_says() -> None:
+def test_the_limits_page_matches_the_code() -> None:
     assert (ROOT / "docs/limits.md").read_text() == page(), "python -m tests.limits >docs/limits.md"
 
 
 @pytest.mark.long
-def test_no_wait_stands_anywhere_else() -> None:
+def test_no_timeout_is_defined_outside_the_limits_module() -> None:
     """The lab, which only builds what we practise on, has its own."""
     files = [path for path in (ROOT / "fleetrecover").rglob("*.py") if "lab" not in path.parts]
     assert [each for path in sorted(files) for each in numbers(path)] == []
 
 
-def test_what_goes_over_the_line_has_the_time_of_a_narrow_one() -> None:
+def test_transfer_timeouts_allow_for_10_mbit_per_second() -> None:
     """400 MB at 10 Mbit/s were ended after 140 s, with every etcd stopped, and so they were at each rerun."""
     size = 400_000_000
     commands = [

@@ -26,7 +26,7 @@ def run(archive: Path, home: Path, *words: str) -> subprocess.CompletedProcess[s
 
 
 @pytest.mark.slow
-def test_one_file_runs_in_a_clean_home(tmp_path: Path) -> None:
+def test_the_zipapp_runs_in_a_clean_home(tmp_path: Path) -> None:
     archive, home = tmp_path / "fleetrecover.pyz", tmp_path / "home"
     home.mkdir()
     subprocess.run([sys.executable, "scripts/pyz.py", str(archive)], cwd=ROOT, check=True, capture_output=True)

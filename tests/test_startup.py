@@ -52,14 +52,14 @@ def ours(modules: set[str]) -> set[str]:
         (("snapshot", "--help"), "List, save"),
     ],
 )
-def test_help_imports_nothing_that_works(tmp_path: Path, words: tuple[str, ...], said: str) -> None:
+def test_help_imports_no_heavy_module(tmp_path: Path, words: tuple[str, ...], said: str) -> None:
     told, modules = imported(tmp_path, *words)
     assert said in told
     assert not {name.split(".")[0] for name in modules} & (SLOW | {"rich"})
     assert not ours(modules) & {"lab", "remote", "etcd", "docker", "facts", "survey", "flows", "snapshots"}
 
 
-def test_runs_and_their_json_import_nothing_that_judges(tmp_path: Path) -> None:
+def test_the_runs_command_imports_no_survey_or_ssh_module(tmp_path: Path) -> None:
     for words in (("runs",), ("runs", "--json")):
         _, modules = imported(tmp_path, *words)
         assert not {name.split(".")[0] for name in modules} & SLOW
@@ -72,14 +72,14 @@ def test_english_loads_no_catalogue(tmp_path: Path) -> None:
         assert ("fleetrecover.language.translator" in modules) == (language == "zh")
 
 
-def test_a_part_is_imported_when_it_is_wanted(tmp_path: Path) -> None:
+def test_a_subcommand_is_imported_on_demand(tmp_path: Path) -> None:
     told, modules = imported(tmp_path, "lab", "--help")
     assert "power-off" not in told and "break" in told
     assert "fleetrecover.cli.subcommands.lab" in modules
     assert "cryptography" not in modules
 
 
-def test_a_terminal_hears_of_us_before_anything_is_imported() -> None:
+def test_a_startup_message_is_printed_before_the_slow_imports() -> None:
     """That alone takes most of the tenth of a second after which a person wonders."""
     code = (
         "import json, sys; from fleetrecover.cli.entry import greet; said = greet(['diagnose']); "

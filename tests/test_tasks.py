@@ -158,7 +158,7 @@ def test_a_task_shows_only_what_it_does_and_ends_with_the_next(
     assert not re.search(r"\b(OpenRun|KeepData|AddMember)\b", shown.out + shown.err)
 
 
-def test_the_runbook_is_gone_through_by_typing_what_comes_next() -> None:
+def test_typing_each_suggested_task_completes_the_runbook() -> None:
     """Only the task that was named last is typed: each does something, and the last one leaves nothing to do."""
     fleet = FakeFleet.broken(3, wiped=2)
     typed: list[str] = []
@@ -179,7 +179,7 @@ def test_the_runbook_is_gone_through_by_typing_what_comes_next() -> None:
 
 
 @pytest.mark.parametrize("task", ["member-add", "join", "promote", "start"])
-def test_what_another_node_still_needs_for_itself_holds_up_no_step_of_this_one(task: str) -> None:
+def test_another_nodes_preparation_does_not_block_this_nodes_step(task: str) -> None:
     """etcd3's image and files are looked at before etcd3 is added, not before etcd2 is made a voter."""
     fleet = FakeFleet.broken(3, wiped=2)
     alone = [(name, None) for name in ("fence", "keep-data", "reset", "start")]
@@ -196,7 +196,7 @@ def test_what_another_node_still_needs_for_itself_holds_up_no_step_of_this_one(t
         fleet.do(chosen)
 
 
-def test_a_nodes_own_affair_stands_before_its_own_next_step() -> None:
+def test_a_nodes_own_preparation_must_precede_its_next_step() -> None:
     fleet = FakeFleet.broken(3, wiped=2)
     for name in ("fence", "keep-data", "reset", "start"):
         survey = fleet.survey()
@@ -214,7 +214,7 @@ def test_a_nodes_own_affair_stands_before_its_own_next_step() -> None:
     )
 
 
-def test_what_only_reads_names_the_next_task_too(
+def test_read_only_tasks_also_name_the_next_task(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.syspath_prepend(str(ROOT))

@@ -63,26 +63,26 @@ def test_an_earlier_script_is_waited_for_far_longer_than_a_connection(tmp_path: 
     assert len(notes) > 50
 
 
-def test_a_lost_connection_in_a_long_copy_looks_again(tmp_path: Path) -> None:
+def test_a_connection_lost_during_a_long_copy_rechecks_the_node_and_waits(tmp_path: Path) -> None:
     """The node answers again, the copy still runs there: it is waited for, and then looked at by the same script."""
     tried, notes, _ = keep_data(tmp_path, 0, *[RUNS] * 100, 0, cut=True)
     assert tried == 102
     assert any("re-checking the node" in note for note in notes)
 
 
-def test_a_connection_that_is_lost_again_while_it_is_waited(tmp_path: Path) -> None:
+def test_a_second_lost_connection_during_the_wait_is_retried(tmp_path: Path) -> None:
     tried, _, _ = keep_data(tmp_path, RUNS, Unreachable("etcd1", "refused"), RUNS, 0)
     assert tried == 4
 
 
-def test_what_does_not_even_end_at_its_limit_is_told(tmp_path: Path) -> None:
+def test_a_script_still_running_past_its_timeout_has_an_unknown_outcome(tmp_path: Path) -> None:
     """Never a success, and never an endless wait."""
     with pytest.raises(OutcomeUnknown, match=r"copy.* is still running there") as told:
         keep_data(tmp_path, RUNS)
     assert "same command again" in (told.value.hint or "")
 
 
-def test_what_the_node_itself_has_ended_is_tried_again(tmp_path: Path) -> None:
+def test_a_script_that_timed_out_on_the_node_is_retried(tmp_path: Path) -> None:
     assert keep_data(tmp_path, TIMED_OUT, 0)[0] == 2
 
 

@@ -38,19 +38,19 @@ def fence(tmp_path: Path, *answers: object) -> tuple[list[float], int]:
     return waits, tried
 
 
-def test_an_etcd_that_crashes_while_its_policy_is_changed_is_fenced_all_the_same(tmp_path: Path) -> None:
+def test_the_fence_retries_if_etcd_crashes_during_the_restart_policy_update(tmp_path: Path) -> None:
     """`docker update` fails if the container exits at that moment, so the fence retries it."""
     waits, tried = fence(tmp_path, PASSING, PASSING, b"")
     assert tried == 3
     assert len(waits) == 2
 
 
-def test_what_is_no_passing_refusal_is_told_at_once(tmp_path: Path) -> None:
+def test_a_permanent_docker_error_is_not_retried(tmp_path: Path) -> None:
     with pytest.raises(CommandFailed, match="No such container"):
         fence(tmp_path, failed(1, "Error: No such container: etcd"), b"")
 
 
-def test_it_does_not_go_on_for_ever(tmp_path: Path) -> None:
+def test_retries_of_a_transient_docker_error_are_limited(tmp_path: Path) -> None:
     with pytest.raises(CommandFailed, match="Cannot update container"):
         fence(tmp_path, PASSING)
 
@@ -69,7 +69,7 @@ LOOKS_FIRST: dict[str, s.Step] = {
 
 
 @pytest.mark.parametrize("name", LOOKS_FIRST)
-def test_before_an_etcd_is_started_or_a_run_closed_its_log_lies_with_its_data(name: str, tmp_path: Path) -> None:
+def test_a_separate_wal_is_reunited_with_its_data_before_a_start_or_the_end_of_a_run(name: str, tmp_path: Path) -> None:
     """An interruption may have parted them: if they cannot be put together nothing is started, and no run is closed."""
     for walled in (True, False):
         transport = FakeTransport({"etcd1": {"reunite": PARTED, "*": failed(9, "it went on")}})
@@ -86,7 +86,7 @@ def test_before_an_etcd_is_started_or_a_run_closed_its_log_lies_with_its_data(na
         assert ("the destination already contains data" in caught.value.message) is walled, caught.value.message
 
 
-def test_one_that_stays_stopped_need_not_be_looked_at(tmp_path: Path) -> None:
+def test_restoring_a_container_that_stays_stopped_skips_the_wal_check(tmp_path: Path) -> None:
     transport = FakeTransport({"etcd1": {"*": b""}})
     journal = Journal(tmp_path / "r1.jsonl", "r1")
     survey = surveys.survey(surveys.node(1))

@@ -56,7 +56,7 @@ def held(answers: Mapping[str, object], **more: object) -> tuple[list[str], list
     return [asked.name for asked in transport.asked], notes, slept
 
 
-def test_the_look_that_follows_comes_with_the_hold() -> None:
+def test_probes_for_the_next_survey_are_sent_with_the_lock_request() -> None:
     """What each node was asked before is asked in one go with its hold: the next look begins with the answers."""
     names, memory, probe = ("etcd1", "etcd2"), ReadCache(), probes.machine()
     transport = FakeTransport({name: {"take-hold": 0, "still-held": 0, "release-hold": 0, "*": b"x"} for name in names})
@@ -83,7 +83,7 @@ def test_the_look_that_follows_comes_with_the_hold() -> None:
     ],
     ids=["alone", "one was seen", "one was met", "something of one still ran"],
 )
-def test_whoever_meets_another_run_does_not_hold_at_once(
+def test_a_lock_is_not_marked_as_taken_at_once_if_another_run_was_in_the_way(
     seen: Lease | None, answers: dict[str, object], at_once: bool
 ) -> None:
     defaults = {"take-hold": 0, "still-held": 0, "release-hold": 0, "break-hold": 0}
@@ -93,21 +93,21 @@ def test_whoever_meets_another_run_does_not_hold_at_once(
         assert taken.at_once is at_once
 
 
-def test_a_holder_of_this_machine_is_dead_only_if_its_process_is_gone() -> None:
+def test_a_local_lock_holder_is_dead_only_if_its_process_is_gone() -> None:
     assert not h.surely_dead(holder())
     assert h.surely_dead(holder(born="1"))
     assert h.surely_dead(holder(pid=4194399))
     assert not h.surely_dead(holder(born=""))
 
 
-def test_a_holder_of_another_machine_is_never_surely_dead() -> None:
+def test_a_lock_holder_on_another_machine_is_never_assumed_dead() -> None:
     """A process number says nothing about another machine, nor about this one before its last boot."""
     assert not h.surely_dead(holder(host="elsewhere 0", pid=4194399))
     name = h.this_machine().split(" ")[0]
     assert not h.surely_dead(holder(host=f"{name} 00000000-0000-0000-0000-000000000000", born="1"))
 
 
-def test_a_living_holder_is_not_broken() -> None:
+def test_a_lock_with_a_live_heartbeat_is_not_broken() -> None:
     """Its counter moves: the second run gets 23, and touches nothing."""
     other = holder(host="elsewhere 0")
     seen = [listing(other, "1"), listing(other, "1"), listing(other, "2")]
@@ -115,7 +115,7 @@ def test_a_living_holder_is_not_broken() -> None:
         held({"take-hold": actions.HELD, "data-listing": seen, "break-hold": AssertionError("it was broken")})
 
 
-def test_a_holder_whose_counter_stands_still_is_broken_after_a_while() -> None:
+def test_a_lock_without_a_heartbeat_is_broken_after_a_wait() -> None:
     other = holder(host="elsewhere 0")
     asked, notes, slept = held({"take-hold": [actions.HELD, 0], "data-listing": listing(other, "1")})
     assert asked.count("break-hold") == 1
@@ -123,7 +123,7 @@ def test_a_holder_whose_counter_stands_still_is_broken_after_a_while() -> None:
     assert any("locked by run r9 of ann" in note for note in notes)
 
 
-def test_a_dead_hold_that_is_seen_half_gone_is_no_life() -> None:
+def test_a_half_removed_stale_lock_does_not_count_as_a_heartbeat() -> None:
     """Nodes are taken from a dead holder at the same time: one look can find the record still there and the counter gone."""
     other = holder(host="elsewhere 0")
     seen = [listing(other, "7"), listing(other, "7"), listing(other, ""), *[listing(other, "7")] * 9]
@@ -131,14 +131,14 @@ def test_a_dead_hold_that_is_seen_half_gone_is_no_life() -> None:
     assert asked.count("break-hold") == 1
 
 
-def test_a_dead_process_of_this_machine_is_not_watched() -> None:
+def test_the_lock_of_a_dead_local_process_is_broken_without_waiting() -> None:
     dead = holder(born="1")
     asked, _, slept = held({"take-hold": [actions.HELD, 0], "data-listing": listing(dead, "1")})
     assert asked.count("break-hold") == 1
     assert slept == []
 
 
-def test_what_an_earlier_run_has_begun_is_waited_for_before_anything_is_looked_at() -> None:
+def test_locking_waits_for_a_script_of_an_earlier_run() -> None:
     """As long as it may take, and it is said what is waited for."""
     busy = failed(BUSY, "busy: copy, at most 3000 s more\n")
     asked, notes, slept = held({"still-held": [busy] * 40 + [0]})
@@ -148,14 +148,14 @@ def test_what_an_earlier_run_has_begun_is_waited_for_before_anything_is_looked_a
     assert 5 < len(notes) < 20
 
 
-def test_what_does_not_end_holds_the_node() -> None:
+def test_locking_fails_if_an_earlier_script_outlasts_its_timeout() -> None:
     """At its limit the node ends it by itself; one that is there still is told, and the hold is let go."""
     busy = failed(BUSY, "busy: copy, at most 30 s more\n")
     with pytest.raises(Held, match=r"copy.*is still running after 30 s; nothing was changed"):
         held({"still-held": busy})
 
 
-def test_a_hold_that_cannot_be_taken_says_why() -> None:
+def test_a_failure_to_lock_names_its_cause() -> None:
     full = failed(2, "mkdir: cannot create directory '/var/lib/etcd.fleetrecover': No space left on device\n")
     with pytest.raises(Refused, match="no space is left on the filesystem of /var/lib") as told:
         held({"take-hold": full})
@@ -166,13 +166,13 @@ def test_a_hold_that_cannot_be_taken_says_why() -> None:
         held({"take-hold": failed(2, "Read-only file system")})
 
 
-def test_born_of_this_process_is_told() -> None:
+def test_the_start_time_is_read_for_a_live_process_and_empty_for_a_missing_one() -> None:
     assert h.born(os.getpid()).isdigit()
     assert h.born(4194399) == ""
 
 
 @pytest.mark.parametrize(("beats", "said"), [(("1", "1", "2"), Held), (("1",), Refused)])
-def test_a_refusal_amid_another_run_is_no_word_on_the_cluster(beats: tuple[str, ...], said: type[Exception]) -> None:
+def test_a_refusal_during_another_active_run_names_that_run(beats: tuple[str, ...], said: type[Exception]) -> None:
     """A run that lives may have moved everybody's data just now: it is named, and not a log that cannot be read."""
     other = holder(host="elsewhere 0")
     transport = FakeTransport({"etcd1": {"data-listing": [listing(other, beat) for beat in beats]}})
@@ -183,7 +183,7 @@ def test_a_refusal_amid_another_run_is_no_word_on_the_cluster(beats: tuple[str, 
     assert {asked.name for asked in transport.asked} == {"data-listing"}, "nothing is changed"
 
 
-def test_a_dead_run_on_many_nodes_is_watched_once() -> None:
+def test_a_stale_lock_on_many_nodes_costs_one_wait() -> None:
     there = {"data-listing": listing(holder(host="elsewhere 0"), "1").encode()}
     slept: list[float] = []
     nodes, transport = [surveys.node(1), surveys.node(2)], FakeTransport({"etcd1": there, "etcd2": there})
@@ -191,7 +191,7 @@ def test_a_dead_run_on_many_nodes_is_watched_once() -> None:
     assert sum(slept) == limits.WATCH
 
 
-def test_our_own_hold_is_not_another_run() -> None:
+def test_a_runs_own_lock_is_not_taken_for_another_run() -> None:
     """The second look is taken while we hold the nodes."""
     transport = FakeTransport({"etcd1": {"data-listing": listing(holder(), "1").encode()}})
     h.NodeLease(transport, [surveys.node(1)], lambda _: PATHS, h.make_holder("r1")).refuse_living()

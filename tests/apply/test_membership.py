@@ -127,7 +127,7 @@ def test_a_member_that_is_started_is_waited_for(bench: Bench) -> None:
 
 
 @pytest.mark.long
-def test_one_that_never_answers_is_told_with_its_last_words(bench: Bench) -> None:
+def test_a_member_that_never_responds_fails_with_its_last_log_lines(bench: Bench) -> None:
     bench.comes = False
     bench.cluster.serving.clear()
     bench.cluster.told["etcd1"] = "C | etcdmain: open /ca.pem: no such file"
@@ -138,7 +138,7 @@ def test_one_that_never_answers_is_told_with_its_last_words(bench: Bench) -> Non
     assert bench.applier.moments == {}
 
 
-def test_what_stands_in_its_place_is_removed_unless_it_is_itself(bench: Bench) -> None:
+def test_a_start_removes_a_container_with_the_same_name_unless_it_is_the_original(bench: Bench) -> None:
     step = replace(START, replaces="etcd")
     bench.cluster.engines["etcd1"].containers["etcd"] = ("exited", "r1", "another")
     bench.applier.do(step)
@@ -161,13 +161,13 @@ def test_a_joiner_is_started_once(bench: Bench) -> None:
 
 
 @pytest.mark.parametrize(("state", "run"), [("exited", "r1"), ("running", "r0")])
-def test_one_that_has_ended_or_is_another_runs_is_made_anew(bench: Bench, state: str, run: str) -> None:
+def test_a_joiner_that_exited_or_belongs_to_another_run_is_recreated(bench: Bench, state: str, run: str) -> None:
     bench.cluster.engines["etcd2"].containers["etcd-join"] = (state, run, "j")
     bench.applier.do(JOIN)
     assert bench.names("etcd2")[-2:] == ["remove-container", "run etcd-join"]
 
 
-def test_a_joiner_that_ends_is_told_at_once(bench: Bench) -> None:
+def test_a_joiner_that_exits_fails_the_step_immediately(bench: Bench) -> None:
     bench.comes = False
     bench.cluster.told["etcd2"] = "C | etcdmain: error validating peerURLs"
     with pytest.raises(CommandFailed, match=r"the joining etcd exited: .*error validating peerURLs"):
@@ -175,14 +175,16 @@ def test_a_joiner_that_ends_is_told_at_once(bench: Bench) -> None:
     assert bench.now < 1
 
 
-def test_one_that_is_no_member_is_not_started(bench: Bench) -> None:
+def test_a_joiner_missing_from_the_member_list_is_not_started(bench: Bench) -> None:
     bench.cluster.members.pop()
     with pytest.raises(CommandFailed, match="etcd-n2 is not in the member list"):
         bench.applier.do(JOIN)
     assert "run etcd-join" not in bench.names()
 
 
-def test_another_members_log_is_not_the_joiners(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_another_members_wal_does_not_count_as_the_joiner_having_started(
+    bench: Bench, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Its own log must name its id: what lies there may be an older member's."""
     bench.applier.do(JOIN)
     me = Member(7, "", (URL[2],), (), learner=True)
@@ -195,7 +197,7 @@ def test_another_members_log_is_not_the_joiners(bench: Bench, monkeypatch: pytes
 
 
 @pytest.mark.parametrize(("node", "members"), [(7, (1,)), (3, (3, 7)), (7, (1, 7))])
-def test_a_joiner_has_started_when_its_own_log_knows_itself(
+def test_a_joiner_has_not_started_until_its_wal_lists_it_as_a_member(
     bench: Bench, monkeypatch: pytest.MonkeyPatch, node: int, members: tuple[int, ...]
 ) -> None:
     """Whatever starts there then goes on as that member."""
@@ -210,7 +212,7 @@ def test_a_joiner_has_started_when_its_own_log_knows_itself(
         await_joined(bench.applier, JOIN, me)
 
 
-def test_one_that_has_written_nothing_yet_is_waited_for(bench: Bench) -> None:
+def test_a_joiner_without_a_wal_yet_is_waited_for(bench: Bench) -> None:
     def begins(seconds: float) -> None:
         bench.now += seconds
         if bench.now > 3:
@@ -227,7 +229,7 @@ def test_one_that_has_written_nothing_yet_is_waited_for(bench: Bench) -> None:
 
 
 @pytest.mark.parametrize(("owner", "mode"), [("0:0", "0700"), ("", "")])
-def test_a_joiner_is_given_the_members_by_their_names_and_a_directory_as_it_was(
+def test_a_joiner_gets_the_member_names_and_the_original_directory_owner_and_mode(
     bench: Bench, owner: str, mode: str
 ) -> None:
     """The member list has no name for one that has never started: it is the joiner itself."""
@@ -242,7 +244,7 @@ def test_a_joiner_is_given_the_members_by_their_names_and_a_directory_as_it_was(
     ("name", "label"),
     [("n1", "n1"), ("etcd-n2", "b"), ("", "b"), ("a,b", "b"), ("a=b", "b"), ("n3", "b")],
 )
-def test_no_two_members_are_one_in_the_initial_cluster(name: str, label: str) -> None:
+def test_member_names_in_the_initial_cluster_are_made_unique(name: str, label: str) -> None:
     """etcd adds the URLs of those with one name up, and ends: "member count is unequal". A copied disk brings its name along."""
     me = Member(7, "", (URL[2],), (), learner=True)
     others = [Member(11, name, ("https://b:1", "https://b:2"), ()), Member(12, "n3", ("https://c:1",), ())]
@@ -253,7 +255,7 @@ def test_no_two_members_are_one_in_the_initial_cluster(name: str, label: str) ->
 REOPEN = s.Reopen("etcd2", PATHS, "/d", JOIN.spec, "etcd-join")
 
 
-def test_one_that_takes_no_clients_is_started_again(bench: Bench) -> None:
+def test_a_joiner_that_accepts_no_clients_is_restarted(bench: Bench) -> None:
     """It came in by a raft snapshot: its port would open 15 s late."""
 
     def restarts(host: Host, _: Command) -> str:
@@ -281,7 +283,7 @@ def test_one_that_takes_no_clients_is_started_again(bench: Bench) -> None:
     ],
 )
 @pytest.mark.parametrize(("lost", "times"), [("", 1), ("its answer", 1), ("the question", 2)])
-def test_a_change_is_asked_for_again_only_where_it_was_not_made(
+def test_a_membership_change_is_retried_only_if_it_was_not_applied(
     bench: Bench, step: s.Step, asks: str, told: str, again: str, lost: str, times: int
 ) -> None:
     if isinstance(step, s.AddMember):
@@ -295,7 +297,7 @@ def test_a_change_is_asked_for_again_only_where_it_was_not_made(
     assert bench.names().count(asks) == times
 
 
-def test_who_has_the_url_that_another_is_to_get_is_not_that_one(bench: Bench) -> None:
+def test_a_peer_url_update_is_not_skipped_because_another_member_has_that_url(bench: Bench) -> None:
     step = replace(UPDATE, peer_urls=(URL[1],))
     assert bench.applier.do(step) == f"n2 (7) at {URL[1]}"
     assert [member.url for member in bench.cluster.members] == [URL[1], URL[1]]
@@ -304,7 +306,7 @@ def test_who_has_the_url_that_another_is_to_get_is_not_that_one(bench: Bench) ->
 # --- promoting ---
 
 
-def test_a_new_voter_is_waited_for_where_the_next_one_needs_it(bench: Bench) -> None:
+def test_a_promotion_waits_for_health_only_if_the_next_step_needs_the_voter(bench: Bench) -> None:
     bench.cluster.serving["etcd2"] = 7
     bench.applier.do(PROMOTE)
     assert "endpoint-health" not in bench.names()
@@ -326,14 +328,14 @@ def test_a_learner_is_promoted_when_it_has_caught_up(bench: Bench) -> None:
 
 
 @pytest.mark.slow
-def test_one_that_never_catches_up_is_told(bench: Bench) -> None:
+def test_a_learner_that_never_catches_up_fails_the_promotion(bench: Bench) -> None:
     bench.cluster.lagging = 10**6
     with pytest.raises(FleetRecoverError, match="in sync with leader"):
         bench.applier.do(PROMOTE)
     assert bench.now >= limits.PROMOTE.total - 1
 
 
-def test_one_that_is_gone_is_not_promoted(bench: Bench) -> None:
+def test_promoting_a_member_missing_from_the_list_fails(bench: Bench) -> None:
     bench.cluster.members.pop()
     with pytest.raises(CommandFailed, match="it is no longer in the member list"):
         bench.applier.do(PROMOTE)
@@ -356,7 +358,7 @@ def test_the_learner_of_a_join_that_failed_is_removed(bench: Bench) -> None:
 
 
 @pytest.mark.parametrize("why", ["a voter", "gone", "added as a voter"])
-def test_nothing_else_is_removed(bench: Bench, why: str) -> None:
+def test_cleanup_after_a_failure_removes_no_member_but_the_failed_learner(bench: Bench, why: str) -> None:
     if why == "a voter":
         bench.cluster.members[1].learner = False
     if why == "gone":
@@ -381,7 +383,7 @@ def test_the_journal_has_stage_intent_command_and_result(bench: Bench) -> None:
     ]
 
 
-def test_the_reason_is_the_most_fatal_line() -> None:
+def test_the_most_severe_log_line_is_chosen_as_the_reason() -> None:
     ill = '{"level":"error","msg":"not fatal"}'
     assert reason_of(["fine", ill, "more"]) == (ill, ["fine", "more"])
     assert reason_of([ill, "panic: no", "more"])[0] == "panic: no"
@@ -389,7 +391,7 @@ def test_the_reason_is_the_most_fatal_line() -> None:
 
 
 @pytest.mark.parametrize("away", [[Listed(9, "n9", "https://10.0.0.99:2380")], []])
-def test_whoever_keeps_a_new_member_out_is_named(bench: Bench, away: list[Listed]) -> None:
+def test_an_unhealthy_cluster_error_names_the_unreachable_member(bench: Bench, away: list[Listed]) -> None:
     """etcd says no more than "unhealthy cluster", for a minute and a half; the same command again would hear it again."""
     bench.cluster.members[1:] = away
     bench.cluster.busy = 10**6
@@ -399,7 +401,7 @@ def test_whoever_keeps_a_new_member_out_is_named(bench: Bench, away: list[Listed
     assert ("`fleetrecover recover --dead n9`" in (caught.value.hint or "")) is bool(away)
 
 
-def test_where_nobody_is_away_an_unhealthy_cluster_has_no_advice(bench: Bench) -> None:
+def test_an_unhealthy_cluster_error_has_no_hint_if_all_members_are_reachable(bench: Bench) -> None:
     bench.cluster.members.pop()
     bench.cluster.busy = 10**6
     bench.applier.sleep = lambda _: bench.sleep(3600)
@@ -408,13 +410,13 @@ def test_where_nobody_is_away_an_unhealthy_cluster_has_no_advice(bench: Bench) -
     assert caught.value.hint is None
 
 
-def test_a_member_is_given_its_address_though_the_list_cannot_be_had(bench: Bench) -> None:
+def test_a_peer_url_is_updated_even_if_member_list_fails(bench: Bench) -> None:
     bench.transport.script("etcd1", "member-list", failed(1, "context deadline exceeded"))
     assert bench.applier.do(UPDATE) == "n2 (7) at https://10.0.0.9:2380"
     assert bench.cluster.members[1].url == "https://10.0.0.9:2380"
 
 
-def test_a_promotion_is_asked_for_again_where_no_list_tells_what_came_of_it(bench: Bench) -> None:
+def test_a_promotion_is_retried_if_member_list_cannot_confirm_it(bench: Bench) -> None:
     answers = bench.cluster.answers("etcd1")
     bench.transport.script("etcd1", "member-list", [answers["member-list"], failed(1, "context deadline exceeded")])
     bench.transport.script("etcd1", "member-promote", [Unreachable("etcd1", "refused"), answers["member-promote"]])

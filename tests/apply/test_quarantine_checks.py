@@ -69,7 +69,7 @@ def applier(tmp_path: Path, hosts: dict[str, Any], nodes: tuple[Any, ...] = ()) 
     return recovery_driver(surveys.survey(*found), FakeTransport(hosts), "t", journal, Silent(), lambda _: None)  # type: ignore[arg-type]
 
 
-def test_a_quarantine_that_answers_as_it_must(tmp_path: Path) -> None:
+def test_an_isolated_etcd_yields_its_revision_hash_and_ids_as_proof(tmp_path: Path) -> None:
     proof = await_proof(applier(tmp_path, {"etcd1": answers()}), QUARANTINE)
     assert (proof.revision, proof.hash, proof.member_id, proof.cluster_id) == (41, 7, 1, 9)
 
@@ -83,7 +83,9 @@ def test_a_quarantine_that_answers_as_it_must(tmp_path: Path) -> None:
         ({"endpoint-status": status(member=2)}, "expected only 1"),
     ],
 )
-def test_a_quarantine_with_less_or_with_others_is_no_proof(tmp_path: Path, more: dict[str, Any], said: str) -> None:
+def test_an_isolated_etcd_with_a_lower_revision_or_other_members_fails_the_proof(
+    tmp_path: Path, more: dict[str, Any], said: str
+) -> None:
     with pytest.raises(CommandFailed, match=said):
         await_proof(
             applier(tmp_path, {"etcd1": answers(**{key.replace("_", "-"): value for key, value in more.items()})}),
@@ -95,7 +97,7 @@ def test_a_quarantine_with_less_or_with_others_is_no_proof(tmp_path: Path, more:
     ("ended", "least", "compacted", "proven"),
     [(0, 30, 41, (41, 7)), (2, 30, 38, (39, 7)), (2, 30, 39, (39, 0)), (2, 40, 0, (40, 7)), (50, 0, 0, (1, 7))],
 )
-def test_what_leases_made_of_a_copy_is_no_part_of_the_proof(
+def test_lease_expiries_in_the_copy_are_excluded_from_the_proof(
     tmp_path: Path, ended: int, least: int, compacted: int, proven: tuple[int, int]
 ) -> None:
     said = answers(ranges=gzip.compress(written(b"", *[REVOKE] * ended)).hex().encode(), hashkv=hashed(compacted))
@@ -104,7 +106,7 @@ def test_what_leases_made_of_a_copy_is_no_part_of_the_proof(
     assert (proof.revision, proof.hash) == proven
 
 
-def test_a_revision_that_is_just_reached_is_enough(tmp_path: Path) -> None:
+def test_an_isolated_etcd_at_exactly_the_expected_revision_passes(tmp_path: Path) -> None:
     more = {"endpoint-status": status(revision=40)}
     assert await_proof(applier(tmp_path, {"etcd1": answers() | more}), QUARANTINE).revision == 40
 
@@ -112,7 +114,7 @@ def test_a_revision_that_is_just_reached_is_enough(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("runs", "commit", "good"), [([(3, 60)], 60, True), ([(3, 60)], 59, False), ([(3, 59)], 59, False)]
 )
-def test_the_raised_commit_is_read_back(
+def test_the_advanced_commit_index_is_verified_by_reading_it_back(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, runs: list[tuple[int, int]], commit: int, good: bool
 ) -> None:
     monkeypatch.setattr(reset, "read_remote_log", lambda *_: log(1, runs, commit=commit))
@@ -209,7 +211,7 @@ def test_a_peer_url_is_changed_once_and_again_only_while_etcd_is_not_ready(tmp_p
 # --- who cannot elect ---
 
 
-def test_a_wait_in_vain_says_what_each_member_says_the_reason_first(tmp_path: Path) -> None:
+def test_a_timed_out_wait_quotes_each_members_log_with_the_cause_first(tmp_path: Path) -> None:
     said = {
         "etcd1": b"2026 I | etcdmain: etcd Version: 3.4.23\n2026 C | etcdmain: open /etc/ca.pem: no such file or directory\n",
         "etcd2": b"2026 I | raft: 2 is starting a new election at term 7\n",

@@ -156,7 +156,7 @@ def world(tmp_path: Path, version: str = "3.5.16", shell: list[str] | None = Non
     [pytest.param("3.3.25", SHELLS[0], id="3.3.25"), *(pytest.param("3.5.16", shell, id=shell[0]) for shell in SHELLS)],
 )
 @pytest.mark.sampled(first=0)
-def test_every_host_gets_it_as_its_own_members_and_it_is_adopted(
+def test_a_reseed_installs_the_data_on_every_host_under_its_own_member_id(
     version: str, shell: list[str], tmp_path: Path
 ) -> None:
     made = world(tmp_path, version, shell)
@@ -182,7 +182,7 @@ def streamed(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) ->
     return bool(request.param)
 
 
-def test_everybody_is_sent_the_same_and_the_survivors_own_host_nothing(tmp_path: Path, streamed: bool) -> None:
+def test_all_hosts_but_the_survivor_are_sent_identical_data(tmp_path: Path, streamed: bool) -> None:
     made = world(tmp_path)
     carrier = LocalTransport(made.shell, made.path)
     assert made.do(made.all_steps(), carrier).count("seed-send") == (2 if streamed else 1)
@@ -191,7 +191,7 @@ def test_everybody_is_sent_the_same_and_the_survivors_own_host_nothing(tmp_path:
     assert carrier.given["etcd2"] == carrier.given["etcd3"], "what differs is made there"
 
 
-def test_a_node_that_says_less_than_it_was_asked_is_not_understood() -> None:
+def test_a_response_with_too_few_lines_is_a_format_error() -> None:
     probe = seed_commands.contents("/d", [("a", 0, 2)], [("b", 0, 9), ("c", 0, 9)])
     assert probe.parse(Result(probe.command, 0, b"0aff\nx\ny\n", b"")) == (b"\n\xff", "x", "y")
     for said in (b"0aff\nx\n", b"0aff\nx\ny\nz\n", b""):
@@ -255,7 +255,7 @@ HALF_DONE: dict[str, Callable[[Path], None]] = {
 
 
 @pytest.mark.slow
-def test_what_lies_ready_and_is_not_right_is_made_anew(tmp_path: Path) -> None:
+def test_flawed_staged_data_is_rebuilt(tmp_path: Path) -> None:
     """Each flaw on one host, in turn; every one is found before anything is put in place, and mended."""
     made = world(tmp_path)
     made.do(made.all_steps())
@@ -265,7 +265,7 @@ def test_what_lies_ready_and_is_not_right_is_made_anew(tmp_path: Path) -> None:
     made.assert_made()
 
 
-def test_what_is_ready_for_another_membership_or_term_is_made_anew_and_never_adopted(tmp_path: Path) -> None:
+def test_data_staged_for_another_membership_or_term_is_rebuilt_and_never_installed(tmp_path: Path) -> None:
     made = world(tmp_path)
     step = made.make(2)
     earlier = replace(step, seed=replace(step.seed, term=TERM - 1))
@@ -277,7 +277,7 @@ def test_what_is_ready_for_another_membership_or_term_is_made_anew_and_never_ado
     made.assert_made()
 
 
-def test_nothing_is_put_over_what_lies_in_place(tmp_path: Path) -> None:
+def test_staged_data_is_not_installed_over_existing_data(tmp_path: Path) -> None:
     made = world(tmp_path)
     made.do(made.all_steps())
     (made.data("etcd2") / "member/wal").mkdir(parents=True)
@@ -286,7 +286,7 @@ def test_nothing_is_put_over_what_lies_in_place(tmp_path: Path) -> None:
     assert (made.data("etcd2") / "member/wal").is_dir()
 
 
-def test_a_survivor_whose_log_is_another_than_was_chosen_ends_it(tmp_path: Path) -> None:
+def test_a_reseed_fails_if_the_survivors_wal_changed_since_it_was_chosen(tmp_path: Path) -> None:
     made = world(tmp_path)
     wrong = replace(made.make(2), end=replace(made.log.last, index=made.log.last.index - 1))
     with pytest.raises(CommandFailed, match="its WAL ends at"):
@@ -294,7 +294,7 @@ def test_a_survivor_whose_log_is_another_than_was_chosen_ends_it(tmp_path: Path)
     assert not Path(made.paths("etcd2").at("work")).exists()
 
 
-def test_a_run_that_lost_the_node_writes_nothing(tmp_path: Path) -> None:
+def test_a_run_that_lost_its_lock_writes_nothing(tmp_path: Path) -> None:
     made = world(tmp_path)
     (Path(made.paths("etcd2").hold) / "token").write_text("another")
     with pytest.raises(FleetRecoverError):
@@ -310,7 +310,7 @@ FEW = [pytest.param(25, marks=pytest.mark.long), pytest.param(1, marks=pytest.ma
 @pytest.mark.parametrize("stride", FEW)
 @pytest.mark.parametrize("before", [True, False], ids=["before", "after"])
 @pytest.mark.usefixtures("streamed")
-def test_the_connection_lost_at_every_command(before: bool, stride: int, tmp_path: Path) -> None:
+def test_a_reseed_survives_a_lost_connection_at_any_command(before: bool, stride: int, tmp_path: Path) -> None:
     """At whatever command the connection is lost, in this run it is looked at again, and the end is the same."""
     whole = world(tmp_path / "whole")
     steps = [*whole.all_steps(), whole.adopt(1), whole.adopt(2), whole.adopt(3)]
@@ -323,7 +323,7 @@ def test_the_connection_lost_at_every_command(before: bool, stride: int, tmp_pat
 
 
 @pytest.mark.parametrize("stride", FEW)
-def test_killed_after_every_command_it_is_made_anew(stride: int, tmp_path: Path) -> None:
+def test_a_reseed_killed_after_any_command_succeeds_when_repeated(stride: int, tmp_path: Path) -> None:
     """The program is killed after each command of making; a rerun comes to the same end, and no half is ever called whole."""
 
     class Killed(BaseException):
@@ -349,7 +349,7 @@ def test_killed_after_every_command_it_is_made_anew(stride: int, tmp_path: Path)
         made.assert_made()
 
 
-def test_undo_takes_what_was_adopted_out_again(tmp_path: Path) -> None:
+def test_undo_withdraws_the_installed_data_and_restores_the_original(tmp_path: Path) -> None:
     made = world(tmp_path)
     made.do([*made.all_steps(), made.adopt(1)])
     step = made.adopt(1)
@@ -361,7 +361,7 @@ def test_undo_takes_what_was_adopted_out_again(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("end", "sent"), [(b"\0", False), (b"\1", True)])
-def test_the_zeros_behind_a_database_are_not_sent(tmp_path: Path, end: bytes, sent: bool) -> None:
+def test_trailing_zeros_of_a_database_are_not_sent(tmp_path: Path, end: bytes, sent: bool) -> None:
     """etcd 3.5 has 16 MB of them. Whatever else stands there is, so that every host has the same bytes."""
     world = World(tmp_path, "3.4.23", ["sh"])
     kept = Path(world.paths("etcd1").at("original"))
@@ -403,7 +403,7 @@ class Line(LocalTransport):
         (1e6, "etcd2", False, ["etcd3"]),
     ],
 )
-def test_data_is_packed_where_it_comes_sooner(
+def test_data_is_compressed_only_if_that_speeds_up_the_transfer(
     tmp_path: Path, speed: float, lacks: str, encrypted: bool, packed: list[str]
 ) -> None:
     world = World(tmp_path, "3.4.23", ["sh"])

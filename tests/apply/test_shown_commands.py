@@ -74,14 +74,14 @@ class Yes:
         return [Result(command, 0, b"", b"") for command in commands]
 
 
-def test_every_kind_is_here() -> None:
+def test_every_action_step_type_is_covered() -> None:
     """A Rejoin waits for its server between its actions, and is run on the lab."""
     assert {s.Rejoin, *map(type, DEEDS)} == {kind for kind in kinds() if issubclass(kind, s.ActionStep)}
 
 
 @pytest.mark.parametrize("step", DEEDS, ids=lambda step: type(step).__name__)
 @pytest.mark.parametrize("applier", [recovery_driver, undo_driver], ids=lambda kind: str(kind.__name__))
-def test_what_is_shown_is_what_is_sent(applier: Any, step: s.ActionStep, tmp_path: Path) -> None:
+def test_a_step_sends_exactly_the_commands_that_it_shows(applier: Any, step: s.ActionStep, tmp_path: Path) -> None:
     node = Yes()
     journal = Journal(tmp_path / "r1.jsonl", "r1")
     survey = surveys.survey(surveys.node(1))

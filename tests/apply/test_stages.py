@@ -111,7 +111,7 @@ def bench(tmp_path: Path) -> Iterator[Bench]:
 # --- lanes ---
 
 
-def test_every_lane_is_done_also_where_two_begin_on_the_same_node(bench: Bench) -> None:
+def test_all_lanes_run_even_if_two_start_on_the_same_node(bench: Bench) -> None:
     """A lane that goes from node to node, as those that start containers in turn, is not one node's lane."""
     lanes: list[list[s.Step]] = [[keep(1), keep(2)], [finish(1), finish(3)], [begin_undo(3)]]
     assert bench.stage(*lanes) == {}
@@ -126,7 +126,7 @@ def test_every_lane_is_done_also_where_two_begin_on_the_same_node(bench: Bench) 
 
 
 @pytest.mark.parametrize("beside", [True, False])
-def test_a_failure_ends_its_own_lane_and_is_told_by_its_node(bench: Bench, beside: bool) -> None:
+def test_a_failure_stops_only_its_lane_and_is_reported_for_its_node(bench: Bench, beside: bool) -> None:
     bench.transport.script("etcd2", "keep-data", failed(65))
     others = [[keep(1), finish(1)]] if beside else []
     failures = bench.stage([keep(2), keep(3)], *others, essential=["etcd1", "etcd3"])
@@ -148,7 +148,7 @@ def test_a_failure_on_a_node_that_the_rest_needs_stops_the_run(bench: Bench, bes
     assert (stopped.value.failures["etcd2"].hint or "").startswith("stop whatever starts etcd on etcd2")
 
 
-def test_another_run_that_has_taken_a_node_over_ends_this_one_whatever_the_node(bench: Bench) -> None:
+def test_losing_the_lock_on_any_node_stops_the_run(bench: Bench) -> None:
     """It is the reason behind any failure there, such as a container that is gone; the failure itself says little."""
     bench.transport.script("etcd2", "keep-data", failed(1, "No such container"))
     bench.transport.script("etcd2", "still-held", LOST_HOLD)
@@ -158,14 +158,14 @@ def test_another_run_that_has_taken_a_node_over_ends_this_one_whatever_the_node(
     assert "lost its lock" in result["error"]
 
 
-def test_a_failure_is_its_own_reason_where_nobody_can_tell_who_holds_the_node(bench: Bench) -> None:
+def test_a_failure_keeps_its_own_message_if_the_lock_cannot_be_checked(bench: Bench) -> None:
     bench.transport.script("etcd2", "keep-data", failed(1, "No such container"))
     bench.transport.script("etcd2", "still-held", Unreachable("etcd2", "refused"))
     assert "No such container" in bench.stage([keep(2)])["etcd2"].message
     assert [row["name"] for row in bench.written("unknown")] == ["still-held"]
 
 
-def test_of_what_is_sent_in_one_go_nothing_is_done_after_a_failure(bench: Bench) -> None:
+def test_a_batch_stops_at_its_first_failure(bench: Bench) -> None:
     pin = RunManifest("r1", "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
     bench.transport.script("etcd1", "open-run", failed(1, "No space left on device"))
     assert "No space left" in bench.stage([s.OpenRun("etcd1", PATHS, "/d", pin, ())])["etcd1"].message
@@ -173,7 +173,7 @@ def test_of_what_is_sent_in_one_go_nothing_is_done_after_a_failure(bench: Bench)
     assert "record-containers" not in bench.transport.names("etcd1")
 
 
-def test_what_came_of_a_step_is_kept_with_its_time(bench: Bench) -> None:
+def test_a_steps_result_and_duration_are_journaled(bench: Bench) -> None:
     def takes_long(*_: object) -> str:
         bench.now += 2.34567
         return ""
@@ -187,7 +187,7 @@ def test_what_came_of_a_step_is_kept_with_its_time(bench: Bench) -> None:
     assert (row["seconds"], row["detail"], row["error"]) == (2.346, outcome.detail, None)
 
 
-def test_a_step_that_nobody_knows_how_to_do_fails_by_its_name(bench: Bench) -> None:
+def test_a_step_without_a_handler_fails_and_is_named(bench: Bench) -> None:
     outcome = bench.applier.step(s.StartStopped("etcd1", PATHS, "/d", ("kubelet",)))
     assert "this step has no handler: start the stopped dependents" in str(outcome.error)
 
@@ -195,7 +195,7 @@ def test_a_step_that_nobody_knows_how_to_do_fails_by_its_name(bench: Bench) -> N
 # --- several commands in one go ---
 
 
-def test_steps_that_only_act_are_sent_as_one(bench: Bench) -> None:
+def test_consecutive_action_steps_are_sent_in_one_batch(bench: Bench) -> None:
     assert bench.stage([keep(1), begin_undo(1), finish(1)]) == {}
     assert bench.transport.held == [("keep-data", "mark-undoing", "mark-finished")]
     sent = [(row["step"], row["name"]) for row in bench.written("command")]
@@ -217,7 +217,7 @@ ALL = ("keep-data", *BOTH, "mark-undoing")
         ("mark-undoing", [("mark-undoing",)]),
     ],
 )
-def test_of_steps_that_were_sent_as_one_those_are_done_again_that_were_not_done(
+def test_only_the_unfinished_steps_of_a_batch_are_repeated(
     bench: Bench, ill: str, alone: list[tuple[str, ...]]
 ) -> None:
     if ill:
@@ -230,7 +230,7 @@ def test_of_steps_that_were_sent_as_one_those_are_done_again_that_were_not_done(
     assert [outcome.detail for outcome in bench.applier.outcomes] == ["/d.fleetrecover/r1/original", "", "r1", "r1"]
 
 
-def test_what_comes_after_a_step_that_failed_is_told_as_not_begun(bench: Bench) -> None:
+def test_steps_after_a_failed_one_are_reported_as_not_started(bench: Bench) -> None:
     bench.transport.script("etcd1", "mark-finished", failed(1, "Read-only file system"))
     failures = bench.stage([keep(1), WALLED, begin_undo(1), keep(1)])
     assert "Read-only" in failures["etcd1"].message
@@ -240,7 +240,7 @@ def test_what_comes_after_a_step_that_failed_is_told_as_not_begun(bench: Bench) 
     assert "mark-undoing" not in bench.transport.names()
 
 
-def test_a_step_that_may_be_waited_for_goes_by_itself(bench: Bench) -> None:
+def test_a_step_that_may_need_a_wait_is_not_batched(bench: Bench) -> None:
     back = s.PutContainerBack("etcd1", PATHS, "/d", "c" * 64, "etcd", "no", start=False)
     bench.stage([keep(1), back, finish(1), begin_undo(1), keep(2), finish(2)])
     assert [len(names) for names in bench.transport.held] == [1, 1, 2, 2]
@@ -255,7 +255,7 @@ def test_a_step_that_may_be_waited_for_goes_by_itself(bench: Bench) -> None:
         ({"reunite": [Unreachable("etcd1", "refused"), b""]}, [BOTH, BOTH[:1], BOTH[1:]]),
     ],
 )
-def test_what_has_not_surely_ended_well_is_done_again_by_itself(
+def test_a_batched_command_without_confirmed_success_is_repeated_alone(
     bench: Bench, answers: dict[str, Any], held: list[tuple[str, ...]]
 ) -> None:
     """And nothing is run after what failed."""
@@ -267,14 +267,14 @@ def test_what_has_not_surely_ended_well_is_done_again_by_itself(
     assert asked.index("mark-finished") > max(n for n, name in enumerate(asked) if name == "reunite")
 
 
-def test_a_connection_that_is_lost_in_several_commands_is_told(bench: Bench) -> None:
+def test_a_connection_lost_during_a_batch_is_journaled_and_reported(bench: Bench) -> None:
     bench.transport.cut("etcd1", "mark-finished")
     bench.applier.do(WALLED)
     assert [(row["node"], row["name"]) for row in bench.written("unknown")] == [("etcd1", "reunite")]
     assert ["re-checking the node" in note for note in bench.seen.of("note")] == [True]
 
 
-def test_what_is_asked_along_with_the_commands_is_not_asked_again(bench: Bench) -> None:
+def test_a_probe_sent_with_the_actions_is_not_sent_again(bench: Bench) -> None:
     act = Action(Command("act", "true"))
     look = Probe(Command("look", "ls"), lambda result: result.text)
     bench.transport.script("etcd1", "look", b"it is there")
@@ -291,14 +291,14 @@ def test_what_is_asked_along_with_the_commands_is_not_asked_again(bench: Bench) 
 
 
 @pytest.mark.parametrize(("done", "tried"), [(True, 1), (False, 2)])
-def test_what_may_have_been_done_is_looked_at_before_it_is_tried_again(bench: Bench, done: bool, tried: int) -> None:
+def test_an_action_with_an_unknown_outcome_is_checked_before_a_retry(bench: Bench, done: bool, tried: int) -> None:
     bench.transport.cut("etcd1", "act")
     result = bench.applier.act(keep(1), Action(Command("act", "true")), look=lambda: done)
     assert result.ok
     assert bench.transport.names() == ["act"] * tried
 
 
-def test_it_is_told_at_once_and_then_now_and_then_what_is_waited_for(bench: Bench) -> None:
+def test_a_busy_node_is_reported_periodically_until_the_timeout(bench: Bench) -> None:
     """For as long as it may take, and no longer."""
     assert (limits.TELL_AGAIN, limits.BUSY) == (30, 3)
     bench.transport.script("etcd1", "keep-data", failed(BUSY, "busy: copy, at most 90 s more"))
@@ -324,7 +324,7 @@ def test_it_is_told_at_once_and_then_now_and_then_what_is_waited_for(bench: Benc
         (failed(1), "act: "),
     ],
 )
-def test_a_refusal_says_what_is_known_of_it(bench: Bench, answer: object, said: str) -> None:
+def test_a_failed_action_gives_its_reason_in_bounded_length(bench: Bench, answer: object, said: str) -> None:
     bench.transport.script("etcd1", "act", answer)
     with pytest.raises(CommandFailed) as refused:
         bench.applier.act(keep(1), Action(Command("act", "true")))
@@ -332,7 +332,7 @@ def test_a_refusal_says_what_is_known_of_it(bench: Bench, answer: object, said: 
     assert len(refused.value.reason) <= len("act: ") + 400 or "no space" in said
 
 
-def test_a_file_is_sent_whole_each_time_until_it_is_taken(bench: Bench) -> None:
+def test_each_retry_of_an_upload_sends_the_entire_file(bench: Bench) -> None:
     bench.transport.script("etcd1", "put", [TIMED_OUT, failed(BUSY), Unreachable("etcd1", "refused"), b""])
     bench.applier.push(keep(1), Action(Command("put", "cat")), lambda: io.BytesIO(b"content"))
     assert [(each.how, each.sent) for each in bench.transport.asked] == [("upload", b"content")] * 4
@@ -343,7 +343,7 @@ def test_a_file_is_sent_whole_each_time_until_it_is_taken(bench: Bench) -> None:
 
 
 @pytest.mark.parametrize("again", [True, False])
-def test_what_is_brought_from_another_node_is_told_to_its_end(bench: Bench, again: bool) -> None:
+def test_a_relay_between_nodes_is_retried_only_if_it_can_restart(bench: Bench, again: bool) -> None:
     """Only what can begin anew is tried again."""
 
     def bring() -> int:

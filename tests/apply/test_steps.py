@@ -48,7 +48,7 @@ def answer(bench: Bench, host: str = "etcd1", **answers: Any) -> None:
 # --- the reset ---
 
 
-def test_a_reset_goes_by_names_that_say_how_far_it_is(bench: Bench) -> None:
+def test_a_reset_stops_the_isolated_etcd_before_marking_the_copy_as_reset(bench: Bench) -> None:
     """What runs on the copy is stopped before the copy is called good; the container goes last."""
     spec = quarantine(SPEC, name="q", data_host_path="/copy", labels={})
     more = dict.fromkeys(("work-to-booted", "run q", "stop", "write-proof", "booted-to-reset"), b"")
@@ -70,7 +70,7 @@ def test_a_reset_goes_by_names_that_say_how_far_it_is(bench: Bench) -> None:
 
 
 @pytest.mark.parametrize("appends", [True, False])
-def test_a_commit_is_raised_before_the_log_is_read_again(
+def test_the_commit_index_is_advanced_before_the_wal_is_reread(
     bench: Bench, monkeypatch: pytest.MonkeyPatch, appends: bool
 ) -> None:
     monkeypatch.setattr(reset, "read_remote_log", lambda *_: log(1, [(3, 60)], commit=60))
@@ -84,7 +84,7 @@ def test_a_commit_is_raised_before_the_log_is_read_again(
 
 
 @pytest.mark.parametrize(("ours", "does"), [("r1", "start"), ("r0", "run etcd"), ("", "run etcd")])
-def test_a_rebuilt_one_is_made_once_and_then_started(bench: Bench, ours: str, does: str) -> None:
+def test_a_rebuilt_container_is_created_once_and_afterwards_only_started(bench: Bench, ours: str, does: str) -> None:
     if ours:
         bench.cluster.engines["etcd1"].containers["etcd"] = ("exited", ours, "j")
     step = s.StartRebuilt(*BASE, replace(SPEC, restart=""), "etcd", "unless-stopped", "it had the force flag")
@@ -100,7 +100,7 @@ def test_a_rebuilt_one_is_made_once_and_then_started(bench: Bench, ours: str, do
     assert bench.names() == []
 
 
-def test_who_serves_under_his_own_name_again_is_asked_under_that(bench: Bench) -> None:
+def test_a_restarted_original_container_is_queried_under_its_own_name(bench: Bench) -> None:
     bench.applier.do(JOIN)
     answer(bench, "etcd2", start=b"")
     bench.transport.asked.clear()
@@ -110,7 +110,7 @@ def test_who_serves_under_his_own_name_again_is_asked_under_that(bench: Bench) -
     assert " etcd etcdctl " in health
 
 
-def test_a_leader_of_several_is_waited_for(bench: Bench) -> None:
+def test_the_quorum_step_waits_until_a_leader_is_elected(bench: Bench) -> None:
     del bench.cluster.serving["etcd1"]
     bench.now = 3.0
     assert bench.applier.do(s.AwaitQuorum(*BASE, ("etcd1", "etcd2"))) == "leader elected"
@@ -122,16 +122,14 @@ def test_a_leader_of_several_is_waited_for(bench: Bench) -> None:
 
 @pytest.mark.parametrize(("said", "told"), [("started\n", "etcd.service, started"), ("", "etcd.service")])
 @pytest.mark.parametrize("waits", [True, False])
-def test_a_unit_is_given_back_and_waited_for_where_it_is_to_run(
-    bench: Bench, said: str, told: str, waits: bool
-) -> None:
+def test_a_released_unit_is_waited_for_only_if_it_should_run(bench: Bench, said: str, told: str, waits: bool) -> None:
     answer(bench, release_unit=said)
     step = s.ReleaseUnit(*BASE, "etcd.service", "etcd", starts=True, remakes=True, waits=waits)
     assert bench.applier.do(step) == told
     assert bench.names() == ["release-unit", *["endpoint-health"] * waits]
 
 
-def test_units_that_were_held_in_vain_are_let_go_one_by_one(bench: Bench) -> None:
+def test_units_held_by_an_aborted_run_are_released_one_by_one(bench: Bench) -> None:
     """Nothing was stopped: nothing is waited for, and no container is taken for one that the unit makes anew."""
     answer(bench, "etcd1", release_unit=failed(1, "Failed to connect to bus"))
     answer(bench, "etcd2", release_unit=b"")
@@ -164,7 +162,7 @@ def test_units_that_were_held_in_vain_are_let_go_one_by_one(bench: Bench) -> Non
         ({}, {}, "", None),
     ],
 )
-def test_the_very_image_is_brought_and_no_other_of_its_name(
+def test_the_exact_image_is_copied_and_not_another_with_the_same_tag(
     bench: Bench, here: dict[str, str], there: dict[str, str], wanted: str, brings: str | None
 ) -> None:
     def has(host: Host, command: Command) -> object:
@@ -206,7 +204,7 @@ def up(*names: str, at: int = 1, state: str = "running") -> str:
     return "".join(f"/{name} id {state} always 2026-01-01T00:00:0{at}Z 0\n" for name in names)
 
 
-def test_those_that_had_run_are_started_again_snapshots_last(bench: Bench) -> None:
+def test_dependents_that_were_running_are_restarted_with_rolling_snapshots_last(bench: Bench) -> None:
     """A snapshot that is taken too early pushes a good one out."""
     answer(bench, restore_state=f"part=adopted\nstopped={s.ROLLING}\nstopped={API}\n", start_neighbours=b"")
     answer(bench, neighbours=up(API, s.ROLLING))
@@ -218,7 +216,7 @@ def test_those_that_had_run_are_started_again_snapshots_last(bench: Bench) -> No
     assert bench.now == 3.0 + limits.SETTLE
 
 
-def test_where_none_had_run_none_is_started(bench: Bench) -> None:
+def test_no_dependent_is_started_if_none_was_running(bench: Bench) -> None:
     answer(bench, restore_state=b"part=adopted\n")
     assert bench.applier.do(NEIGHBOURS) == "none was running"
     assert bench.transport.names() == ["restore-state"]
@@ -235,7 +233,9 @@ def test_where_none_had_run_none_is_started(bench: Bench) -> None:
         (up(API, SCHEDULER), "", f"{API}, {SCHEDULER}"),
     ],
 )
-def test_one_that_does_not_stay_up_is_told_with_its_last_words(bench: Bench, before: str, after: str, ill: str) -> None:
+def test_a_dependent_that_does_not_stay_up_is_named_in_the_error(
+    bench: Bench, before: str, after: str, ill: str
+) -> None:
     answer(bench, restore_state=f"stopped={API}\nstopped={SCHEDULER}\n", start_neighbours=b"")
     answer(bench, neighbours=[before, after])
     if not ill:

@@ -49,7 +49,7 @@ def notes(bench: Bench) -> list[str]:
 # --- whether it serves ---
 
 
-def test_one_without_a_leader_is_not_asked_to_read(bench: Bench) -> None:
+def test_a_member_without_a_leader_is_not_sent_a_health_check(bench: Bench) -> None:
     """That would take 8 s each time. Where it has one, both are asked in one conversation."""
     assert is_healthy(bench.applier, "etcd1")
     assert bench.transport.held == [("endpoint-status", "endpoint-health")]
@@ -61,7 +61,7 @@ def test_one_without_a_leader_is_not_asked_to_read(bench: Bench) -> None:
     assert not is_healthy(bench.applier, "etcd2"), "nobody answers there"
 
 
-def test_one_that_was_just_started_is_given_little_time_at_each_look(bench: Bench) -> None:
+def test_a_newly_started_member_is_polled_with_a_short_timeout_at_first(bench: Bench) -> None:
     """Later it is given more: it may be a slow machine."""
     bench.now = 100
     look = first_healthy(bench.applier, ["etcd1"])
@@ -100,7 +100,7 @@ def test_a_wait_goes_on_while_etcd_loads_a_large_database(bench: Bench, ticks, m
 QUARANTINE = s.Quarantine(*BASE, SPEC, "q", 1, 40)
 
 
-def test_a_reset_that_has_ended_is_not_waited_for(bench: Bench) -> None:
+def test_an_isolated_etcd_that_exits_ends_the_wait_immediately(bench: Bench) -> None:
     answers = test_proof.answers() | {"endpoint-health": failed(1, "is unhealthy")}
     for name, given in answers.items():
         bench.transport.script("etcd1", name, given)
@@ -114,7 +114,7 @@ def test_a_reset_that_has_ended_is_not_waited_for(bench: Bench) -> None:
     assert bench.now < 3 * limits.POLL_QUARANTINE + 0.1
 
 
-def test_the_hash_is_of_the_revision_that_is_recorded(bench: Bench) -> None:
+def test_the_hash_is_taken_at_the_recorded_revision(bench: Bench) -> None:
     """A lease may end between two answers: the hash of the latest revision is another one's then."""
     later = test_proof.hashed().replace(b'"revision": 41', b'"revision": 42').replace(b'"hash": 7', b'"hash": 8')
     for name, given in (test_proof.answers() | {"hashkv": [later, test_proof.hashed()]}).items():
@@ -128,7 +128,7 @@ def test_the_hash_is_of_the_revision_that_is_recorded(bench: Bench) -> None:
 
 
 @pytest.mark.parametrize("ill", ["data-dir", "remove-container", "run etcd-join"])
-def test_an_instance_is_made_in_one_go_and_what_failed_of_it_again(bench: Bench, ill: str) -> None:
+def test_a_container_is_created_in_one_batch_and_retried_after_a_failure(bench: Bench, ill: str) -> None:
     names = ("data-dir", "remove-container", "run etcd-join")
     bench.applier.do(JOIN)
     assert names in bench.transport.held
@@ -141,7 +141,7 @@ def test_an_instance_is_made_in_one_go_and_what_failed_of_it_again(bench: Bench,
     assert bench.names("etcd2") == [*tried, *names]
 
 
-def test_one_that_stands_when_the_connection_is_lost_is_not_made_again(bench: Bench) -> None:
+def test_a_container_created_before_a_lost_connection_is_not_created_twice(bench: Bench) -> None:
     def runs(*_: object) -> str:
         bench.cluster.engines["etcd1"].containers["etcd"] = ("running", "r1", "j")
         return ""
@@ -152,7 +152,7 @@ def test_one_that_stands_when_the_connection_is_lost_is_not_made_again(bench: Be
     assert bench.names().count("run etcd") == 1
 
 
-def test_a_container_that_cannot_be_made_is_told_with_its_node(bench: Bench) -> None:
+def test_an_unsupported_container_definition_fails_with_the_nodes_name(bench: Bench) -> None:
     spec = replace(SPEC, env=("NOTE=two\nlines",))
     with pytest.raises(
         Unsupported, match="etcd1: etcd has environment variables with several lines or invalid names: NOTE"
@@ -163,7 +163,7 @@ def test_a_container_that_cannot_be_made_is_told_with_its_node(bench: Bench) -> 
 # --- the member list ---
 
 
-def test_where_a_new_voter_took_the_quorum_the_members_are_those_of_the_leaders_log(bench: Bench) -> None:
+def test_members_are_read_from_the_leaders_wal_if_a_new_voter_cost_the_quorum(bench: Bench) -> None:
     """A voter that was just added and has never started: with one member before it, none answers until it comes."""
     bench.members_in_log = (1, 7)
     data = replace(surveys.node(1).data, real="/d")  # type: ignore[type-var]
@@ -177,7 +177,7 @@ def test_where_a_new_voter_took_the_quorum_the_members_are_those_of_the_leaders_
         bench.applier.known_members("etcd1")
 
 
-def test_a_change_of_members_is_guarded_by_the_hold_of_the_node_that_makes_it(bench: Bench) -> None:
+def test_a_membership_change_checks_the_lock_of_the_node_that_runs_it(bench: Bench) -> None:
     """Its data directory may be another one than that of the node that the change is for."""
     bench.applier.do(REMOVE)
     [remove] = [asked.command.script for asked in bench.transport.asked if asked.name == "member-remove"]
@@ -199,7 +199,7 @@ HEARD = failed(1, "Error: etcdserver: request timed out")
         ([HEARD, UNHEALTHY, UNHEALTHY, HEARD], 2),
     ],
 )
-def test_a_change_that_may_have_been_heard_is_looked_at_before_it_is_asked_for_again(
+def test_a_membership_change_with_an_unknown_outcome_is_checked_before_a_retry(
     bench: Bench, answers: list[Any], looks: int
 ) -> None:
     good = bench.cluster.answers("etcd1")["member-remove"]
@@ -209,7 +209,7 @@ def test_a_change_that_may_have_been_heard_is_looked_at_before_it_is_asked_for_a
     assert bench.names().count("member-list") == 1 + looks
 
 
-def test_a_change_that_was_heard_and_made_is_not_asked_for_again(bench: Bench) -> None:
+def test_a_membership_change_that_was_applied_despite_an_error_is_not_retried(bench: Bench) -> None:
     def made(*_: object) -> object:
         bench.cluster.members.pop()
         return HEARD
@@ -219,7 +219,7 @@ def test_a_change_that_was_heard_and_made_is_not_asked_for_again(bench: Bench) -
     assert bench.names().count("member-remove") == 1
 
 
-def test_a_change_that_is_refused_for_long_is_told_now_and_then(bench: Bench) -> None:
+def test_a_repeatedly_refused_membership_change_reports_its_retries(bench: Bench) -> None:
     def refuses(*_: object) -> object:
         bench.now += 3.8  # and 0.2 s until the next try
         return UNHEALTHY
@@ -235,7 +235,7 @@ def test_a_change_that_is_refused_for_long_is_told_now_and_then(bench: Bench) ->
 # --- what it said ---
 
 
-def test_a_node_without_an_etcd_cannot_be_asked(bench: Bench) -> None:
+def test_querying_a_node_without_etcd_is_an_error(bench: Bench) -> None:
     bench.applier.survey = surveys.survey(surveys.node(1, containers=()))
     with pytest.raises(FleetRecoverError, match="etcd1: cannot work out how to query its etcd"):
         bench.applier.do(START)
@@ -264,11 +264,11 @@ ERROR, OLD_ERROR, OLD_FATAL = '{"level":"error","msg":"x"}', "2026 E | rafthttp:
         (("I | all is well",), ""),
     ],
 )
-def test_what_it_died_of_is_the_last_and_most_fatal_line(lines: tuple[str, ...], reason: str) -> None:
+def test_the_exit_reason_is_the_last_of_the_most_severe_log_lines(lines: tuple[str, ...], reason: str) -> None:
     assert reason_of(lines) == (reason, [line for line in lines if line != reason])
 
 
-def test_a_member_is_heard_with_its_reason_and_its_last_two_lines(bench: Bench) -> None:
+def test_a_member_is_described_by_its_exit_reason_and_last_two_log_lines(bench: Bench) -> None:
     bench.cluster.told["etcd1"] = "\n".join(["first", OLD_FATAL, "second", "third", "fourth"])
     assert describe_member(bench.applier, "etcd1").splitlines() == [
         *(f"  etcd1: container etcd is gone: {OLD_FATAL}", "  etcd1: third", "  etcd1: fourth")
@@ -361,18 +361,18 @@ def test_the_next_voter_is_asked_when_one_stays_unhealthy(bench: Bench, verb: st
 # --- an election ---
 
 
-def test_a_survivor_that_starts_alone_is_told_to_stand(bench: Bench) -> None:
+def test_an_election_is_triggered_on_a_survivor_that_starts_alone(bench: Bench) -> None:
     bench.transport.script("etcd1", "call-election", election.CALLED.encode())
     bench.applier.do(s.StartOriginal(*BASE, "own1", "etcd", "always", candidate=MEMBER))
     assert bench.names().index("start") < bench.names().index("call-election") < bench.names().index("endpoint-health")
 
 
-def test_a_question_runs_in_place(bench: Bench) -> None:
+def test_health_queries_run_directly_in_the_sessions_shell(bench: Bench) -> None:
     is_healthy(bench.applier, "etcd1")
     assert {asked.command.in_place for asked in bench.transport.asked} == {True}
 
 
-def test_an_election_that_was_called_is_told(bench: Bench) -> None:
+def test_a_triggered_election_is_mentioned_in_the_result(bench: Bench) -> None:
     bench.transport.script("etcd1", "call-election", f"{election.CALLED}\n".encode())
     assert bench.applier.do(s.AwaitQuorum(*BASE, ("etcd1",), candidate=MEMBER)) == "leader elected (election triggered)"
     assert notes(bench) == []
@@ -386,7 +386,7 @@ def test_an_election_that_was_called_is_told(bench: Bench) -> None:
         (failed(1, "no awk"), "etcd1: call-election: no awk"),
     ],
 )
-def test_an_election_that_could_not_be_called_is_waited_for(bench: Bench, answer: Any, why: str) -> None:
+def test_a_failed_election_trigger_falls_back_to_the_election_timeout(bench: Bench, answer: Any, why: str) -> None:
     bench.transport.script("etcd1", "call-election", answer)
     assert bench.applier.do(s.AwaitQuorum(*BASE, ("etcd1",), candidate=MEMBER)) == "leader elected"
     assert notes(bench) == [f"etcd1: could not trigger an election ({why}); waiting for the election timeout"]

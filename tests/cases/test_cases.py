@@ -36,7 +36,7 @@ def tenths():
 
 @pytest.mark.lab
 @pytest.mark.parametrize("names", list(tenths()))
-def test_what_is_right_for_each(command: Path, names: list[str]) -> None:
+def test_every_sample_case_gives_its_expected_result(command: Path, names: list[str]) -> None:
     done = subprocess.run(
         [sys.executable, str(HERE / "try"), "--fleetrecover", str(command), *names],
         capture_output=True,

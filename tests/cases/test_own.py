@@ -51,7 +51,9 @@ def made(name: str, capsys: pytest.CaptureFixture[str]) -> list[str]:
 
 @pytest.mark.sampled(first=1, every=5)
 @pytest.mark.parametrize("name", OWN)
-def test_what_is_right(name: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+def test_each_inventory_case_gives_the_expected_values_without_ansible(
+    name: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
     monkeypatch.setattr(program, "installed", lambda: None)
     assert made(name, capsys) == []
 
@@ -59,7 +61,9 @@ def test_what_is_right(name: str, monkeypatch: pytest.MonkeyPatch, capsys: pytes
 @pytest.mark.slow
 @pytest.mark.skipif(ANSIBLE is None, reason="ansible-core is not installed")
 @pytest.mark.parametrize("name", [name for name in OWN if (HERE / name / "ansible-says.json").exists()])
-def test_as_ansible_reads_it(name: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+def test_each_inventory_case_gives_the_expected_values_with_ansible(
+    name: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
     """The right values are Ansible's own."""
     monkeypatch.setattr(program, "installed", lambda: ANSIBLE)
     assert made(name, capsys) == []

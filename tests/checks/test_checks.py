@@ -70,7 +70,7 @@ def certificate(**more: Any) -> Certificate:
     return Certificate(**(values | more))
 
 
-def test_a_healthy_day() -> None:
+def test_a_healthy_cluster_passes_every_check() -> None:
     made = report(healthy_survey())
     assert bad(made) == {}
     assert (made.verdict, made.exit_code, made.ok) == (Verdict.HEALTHY, 0, True)
@@ -133,7 +133,7 @@ CHANGES: dict[str, tuple[Callable[[Survey], Survey], str, str]] = {
 
 
 @pytest.mark.parametrize("change", CHANGES)
-def test_each_thing_is_told_by_its_check_though_it_serves(change: str) -> None:
+def test_each_defect_of_an_available_cluster_fails_its_own_check(change: str) -> None:
     change_it, name, code = CHANGES[change]
     made = report(change_it(healthy_survey()))
     assert bad(made) == {name: [code]}
@@ -141,7 +141,7 @@ def test_each_thing_is_told_by_its_check_though_it_serves(change: str) -> None:
     assert made.observed.conclusion.exit_code in (0, 10)
 
 
-def test_space_for_a_copy() -> None:
+def test_too_little_space_for_a_copy_fails_the_space_check() -> None:
     seen = healthy_survey()
     data = seen.node("n1").data
     assert data is not None
@@ -149,7 +149,7 @@ def test_space_for_a_copy() -> None:
     assert bad(report(with_node_facts(seen, "n1", data=big))) == {"space": ["space"]}
 
 
-def test_versions_that_differ() -> None:
+def test_mixed_etcd_versions_fail_the_versions_check() -> None:
     seen = healthy_survey()
     status = seen.node("n2").status
     assert status is not None
@@ -158,7 +158,7 @@ def test_versions_that_differ() -> None:
     assert "3.5.16 on n2" in made.findings[0].message
 
 
-def test_a_login_that_may_not_write() -> None:
+def test_a_login_without_write_permission_fails_the_login_check() -> None:
     seen = healthy_survey()
     data = seen.node("n1").data
     assert data is not None
@@ -174,7 +174,7 @@ def test_a_login_that_may_not_write() -> None:
         ("sha256:1", "sha256:1", []),
     ],
 )
-def test_images(n2: str | None, n3: str | None, codes: list[str]) -> None:
+def test_a_missing_or_different_image_is_reported(n2: str | None, n3: str | None, codes: list[str]) -> None:
     seen = healthy_survey()
     image = seen.node("n1").containers[0].image
     images = {"n1": {image: "sha256:1"}, "n2": {image: n2}, "n3": {image: n3}}
@@ -183,7 +183,7 @@ def test_images(n2: str | None, n3: str | None, codes: list[str]) -> None:
     assert ("image-differs" in {found.code for found in made.findings}) == (n2 == "sha256:2")
 
 
-def test_an_image_that_nobody_has_is_an_error_and_one_that_was_not_asked_for_is_none() -> None:
+def test_an_image_missing_on_all_hosts_is_an_error_unless_it_was_not_probed() -> None:
     seen = healthy_survey()
     image = seen.node("n1").containers[0].image
     made = report(seen, images={name: {image: None} for name in NAMES})
@@ -201,19 +201,21 @@ def test_an_image_that_nobody_has_is_an_error_and_one_that_was_not_asked_for_is_
         (({"late": "the last good one is 90 min old"},), ["snapshot-late"]),
     ],
 )
-def test_snapshots(snapshots: tuple[dict[str, Any], ...], codes: list[str]) -> None:
+def test_the_snapshots_check_reports_each_snapshot_problem(
+    snapshots: tuple[dict[str, Any], ...], codes: list[str]
+) -> None:
     seen = healthy_survey()
     made = report(seen, snapshots=tuple(young(seen, **each) for each in snapshots))
     assert bad(made).get("snapshots", []) == codes
 
 
-def test_snapshots_that_could_not_be_looked_at_are_not_none() -> None:
+def test_unreadable_snapshots_are_not_reported_as_missing() -> None:
     assert bad(report(healthy_survey(), snapshots=(), snapshots_problem="n1: no")) == {
         "snapshots": ["snapshots-unread"]
     }
 
 
-def test_no_finding_of_diagnose_is_lost_and_none_is_told_twice() -> None:
+def test_each_finding_of_diagnose_appears_under_exactly_one_check() -> None:
     """Nodes away, alarms, a forced container: each finding stands below one check, and the code is diagnose's."""
     seen = with_node_facts(
         healthy_survey(), "n3", reachable=False, problem=Problem("unreachable", "n3: refused"), status=None, log=None
@@ -247,7 +249,7 @@ def test_one_of_three_may_be_taken_down_and_none_may_fail_meanwhile() -> None:
     assert "none of them may fail meanwhile" in found.sentence
 
 
-def test_where_one_is_down_already_no_other_may_be() -> None:
+def test_no_member_may_be_taken_down_if_one_of_three_is_down() -> None:
     down = with_node_facts(
         healthy_survey(), "n3", status=None, reachable=False, problem=Problem("unreachable", "n3: refused")
     )
@@ -256,7 +258,7 @@ def test_where_one_is_down_already_no_other_may_be() -> None:
     assert asked(down, "n3").allowed, "it is down already: nothing is lost by it"
 
 
-def test_where_nothing_serves_nobody_may_be() -> None:
+def test_no_member_may_be_taken_down_without_quorum() -> None:
     seen = healthy_survey()
     for name in NAMES:
         seen = with_node_facts(seen, name, status=None)
@@ -264,12 +266,12 @@ def test_where_nothing_serves_nobody_may_be() -> None:
     assert (found.allowed, found.reasons) == (False, ("the cluster has no quorum now",))
 
 
-def test_a_host_that_is_not_there() -> None:
+def test_the_without_option_rejects_an_unknown_host() -> None:
     with pytest.raises(InputError, match="--without n9"):
         asked(healthy_survey(), "n9")
 
 
-def test_refused_without_is_ten() -> None:
+def test_check_exits_10_if_the_host_may_not_be_taken_down() -> None:
     down = with_node_facts(
         healthy_survey(), "n3", status=None, reachable=False, problem=Problem("unreachable", "n3: refused")
     )
@@ -280,7 +282,7 @@ def test_refused_without_is_ten() -> None:
 # --- metrics ---
 
 
-def test_the_metrics_pass_a_strict_reader_and_say_what_the_report_says() -> None:
+def test_the_metrics_are_valid_and_match_the_report() -> None:
     metrics = Metrics()
     fine, ill = healthy_survey(), with_node_facts(healthy_survey(), "n1", clock_offset=90.0)
     ill = replace(ill, fleet=replace(ill.fleet, cluster='od"d\\na\nme'))
@@ -311,7 +313,7 @@ def of_version(seen: Survey, version: str) -> Survey:
     return seen
 
 
-def test_what_stops_the_next_version_of_etcd() -> None:
+def test_obstacles_to_the_next_etcd_version_are_reported() -> None:
     """Keys of clients in the v2 store of one member, and a flag that goes with 3.7, which is a note."""
     seen = of_version(healthy_survey(), "3.5.30")
     log = seen.node("n2").log

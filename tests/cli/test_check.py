@@ -58,7 +58,7 @@ def test_check_agrees_with_diagnose(run: Any, second: Any) -> None:
     assert [each["name"] for each in document["checks"]][:2] == ["cluster", "login"]
 
 
-def test_the_answer_stands_last_and_the_story_on_stderr(run: Any) -> None:
+def test_the_verdict_ends_stdout_and_progress_goes_to_stderr(run: Any) -> None:
     _, out, err = run("check", second=AWAY)
     assert out.splitlines()[-1].endswith("checks failed.")
     assert "FAIL login, sudo and permissions" in out
@@ -66,7 +66,7 @@ def test_the_answer_stands_last_and_the_story_on_stderr(run: Any) -> None:
     assert "querying 2 nodes" in err
 
 
-def test_without_nobody_and_without_somebody(run: Any) -> None:
+def test_the_without_option_rejects_an_unknown_host_and_judges_a_known_one(run: Any) -> None:
     code, _, err = run("check", "--without", "etcd9")
     assert code == 3
     assert "hosts: etcd1, etcd2" in err
@@ -74,7 +74,7 @@ def test_without_nobody_and_without_somebody(run: Any) -> None:
     assert json.loads(out)["without"]["allowed"] is False
 
 
-def test_the_textfile_is_whole_readable_and_nothing_is_left_beside_it(run: Any, tmp_path: Path) -> None:
+def test_the_prometheus_textfile_is_world_readable_and_leaves_no_temporary_file(run: Any, tmp_path: Path) -> None:
     folder = tmp_path / "textfiles"
     folder.mkdir()
     code, _, _ = run("check", "--prometheus", str(folder / "etcd.prom"))
@@ -90,7 +90,7 @@ def test_a_textfile_that_the_collector_would_not_read_is_refused(run: Any, tmp_p
     assert "etcd.prom" in err
 
 
-def test_all_has_a_row_for_each_also_for_a_wrong_inventory(run: Any, tmp_path: Path) -> None:
+def test_check_all_has_a_row_for_each_inventory_even_an_invalid_one(run: Any, tmp_path: Path) -> None:
     estate = tmp_path / "estate"
     estate.mkdir()
     (estate / "a.toml").write_text(inventory("alpha"))
@@ -107,7 +107,7 @@ def test_all_has_a_row_for_each_also_for_a_wrong_inventory(run: Any, tmp_path: P
     assert "0 of 2 clusters" in out.splitlines()[-1]
 
 
-def test_two_inventories_of_one_name_are_not_one_row(tmp_path: Path) -> None:
+def test_a_duplicate_cluster_name_gets_its_own_error_row(tmp_path: Path) -> None:
     for name in ("a", "b"):
         (tmp_path / f"{name}.toml").write_text(inventory("same"))
     first, second = check_many(tmp_path, lambda _: transport())
@@ -116,13 +116,13 @@ def test_two_inventories_of_one_name_are_not_one_row(tmp_path: Path) -> None:
     assert f"also used by {tmp_path / 'a.toml'}" in second.error
 
 
-def test_all_of_nothing_and_both_options(run: Any, tmp_path: Path) -> None:
+def test_check_all_rejects_a_missing_directory_and_the_without_option(run: Any, tmp_path: Path) -> None:
     assert run("check", "--all", str(tmp_path / "none"))[0] == 3
     assert run("check", "--all", str(tmp_path), "--without", "etcd1")[0] == 2
 
 
 @pytest.mark.long
-def test_never_more_clusters_at_once_than_that_and_every_transport_is_closed(tmp_path: Path) -> None:
+def test_check_all_limits_concurrency_and_closes_every_transport(tmp_path: Path) -> None:
     for number in range(30):
         (tmp_path / f"{number:02}.toml").write_text(inventory(f"c{number:02}"))
     lock, open_now, most, made = threading.Lock(), [0], [0], []
@@ -146,7 +146,7 @@ def test_never_more_clusters_at_once_than_that_and_every_transport_is_closed(tmp
     assert all(each.closed for each in made)
 
 
-def test_a_fault_of_ours_is_its_row(tmp_path: Path) -> None:
+def test_an_internal_error_is_reported_in_its_clusters_row(tmp_path: Path) -> None:
     (tmp_path / "a.toml").write_text(inventory("a"))
 
     def reach(_: Fleet) -> FakeTransport:
@@ -160,7 +160,7 @@ def test_a_fault_of_ours_is_its_row(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("codes", "code"), [([0, 0], 0), ([0, 10], 10), ([10, 12], 12), ([12, 11, 3], 11), ([0, 3], 3), ([3, 10], 10)]
 )
-def test_the_worst_of_many(codes: list[int], code: int) -> None:
+def test_check_all_exits_with_the_worst_code(codes: list[int], code: int) -> None:
     assert worst([ClusterRow(str(n), str(n), 3, each) for n, each in enumerate(codes)]) == code
 
 
@@ -187,14 +187,14 @@ def estate(folder: Path, count: int) -> tuple[int, int, str]:
 
 
 @pytest.mark.long
-def test_twice_as_many_clusters_are_twice_the_work_and_no_more_is_held(tmp_path: Path) -> None:
+def test_check_all_scales_linearly_with_bounded_memory(tmp_path: Path) -> None:
     asked, _, _ = estate(tmp_path / "few", 10)
     twice, held, _ = estate(tmp_path / "more", 20)
     assert twice == 2 * asked
     assert held <= 5, "a report is kept after its row was made"
 
 
-def test_prometheus_own_reader_takes_the_metrics(tmp_path: Path) -> None:
+def test_the_prometheus_parser_accepts_the_metrics(tmp_path: Path) -> None:
     *_, text = estate(tmp_path / "estate", 6)
     families = {family.name: family for family in text_string_to_metric_families(text)}
     assert {family.type for family in families.values()} == {"gauge"}

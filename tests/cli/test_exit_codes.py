@@ -57,19 +57,19 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureF
 NOBODY = (away("etcd1"), away("etcd2"))
 
 
-def test_run_config_of_a_host_that_is_away(run: Any) -> None:
+def test_run_config_exits_12_for_an_unreachable_host(run: Any) -> None:
     code, out, err = run(*NOBODY, "run-config", "etcd1")
     assert (code, out) == (12, "")
     assert "start sshd there" in err
 
 
-def test_run_config_of_a_host_that_answers_oddly(run: Any) -> None:
+def test_run_config_exits_12_for_a_malformed_response(run: Any) -> None:
     code, _, err = run({**sound(1), "containers": "[1"}, away("etcd2"), "run-config", "etcd1", "--json")
     assert code == 12
     assert "etcd1: containers: " in err
 
 
-def test_init_from_a_host_that_is_away(run: Any, tmp_path: Path) -> None:
+def test_init_from_an_unreachable_host_exits_12_and_writes_nothing(run: Any, tmp_path: Path) -> None:
     code, _, err = run(away("node"), away("etcd2"), "init", "--from", "10.0.0.9", "-o", str(tmp_path / "new.toml"))
     assert code == 12
     assert "start sshd there" in err, "the hint is the one that fits the failure"
@@ -77,29 +77,29 @@ def test_init_from_a_host_that_is_away(run: Any, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("command", ["undo", "clean"])
-def test_undo_where_nobody_can_be_reached(run: Any, command: str) -> None:
+def test_undo_exits_12_if_no_host_is_reachable(run: Any, command: str) -> None:
     code, _, err = run(*NOBODY, command, "r20260101T000000Z-abcd", "--yes", "prod")
     assert code == 12, err
     assert "nothing was" in err
 
 
-def test_undo_of_a_run_that_is_on_no_node(run: Any) -> None:
+def test_undo_of_an_unknown_run_exits_3(run: Any) -> None:
     assert run(sound(1), sound(2), "undo", "r20260101T000000Z-abcd", "--yes", "prod")[0] == 3
 
 
-def test_snapshot_list_where_nobody_can_be_reached(run: Any) -> None:
+def test_snapshot_list_exits_12_if_no_host_is_reachable(run: Any) -> None:
     code, out, _ = run(*NOBODY, "snapshot", "list", "--json")
     assert code == 12
     assert [row["node"] for row in json.loads(out)["problems"]] == ["etcd1", "etcd2"]
     assert run(sound(1), away("etcd2"), "snapshot", "list")[0] == 0
 
 
-def test_snapshot_status_where_nobody_can_be_reached(run: Any) -> None:
+def test_snapshot_status_exits_12_if_no_host_is_reachable(run: Any) -> None:
     assert run(*NOBODY, "snapshot", "status")[0] == 12
     assert run(sound(1), away("etcd2"), "snapshot", "status")[0] == 10
 
 
-def test_a_task_of_fab_and_a_save_where_nobody_can_be_reached(run: Any) -> None:
+def test_with_no_reachable_host_a_step_exits_12_and_snapshot_save_20(run: Any) -> None:
     assert run(*NOBODY, "step", "fence", "--yes", "prod")[0] == 12
     assert run(*NOBODY, "snapshot", "save")[0] == 20
 
@@ -108,14 +108,14 @@ def test_a_task_of_fab_and_a_save_where_nobody_can_be_reached(run: Any) -> None:
 @pytest.mark.parametrize(
     "words", [["survey"], ["diagnose"], ["verify"], ["plan"], ["snapshot", "list"], ["snapshot", "status"]]
 )
-def test_an_odd_node_ends_no_command(run: Any, words: list[str]) -> None:
+def test_malformed_responses_crash_no_command(run: Any, words: list[str]) -> None:
     for seed in range(5):
         code, _, err = run(sound(1), odd(f"{words} {seed}"), *words)
         assert code not in (1, 3), err
         assert "Traceback" not in err
 
 
-def test_with_v_the_traceback_of_what_nobody_foresaw_is_on_stderr(run: Any) -> None:
+def test_verbose_prints_the_traceback_of_an_unexpected_error(run: Any) -> None:
     broken = {**sound(2), "schedule-status": "clock=1\n", "neighbours": "/x id running always 2026 many\n"}
     assert "Traceback" not in run(sound(1), broken, "snapshot", "status")[2]
     code, _, err = run(sound(1), broken, "-v", "snapshot", "status")
@@ -127,21 +127,21 @@ def test_with_v_the_traceback_of_what_nobody_foresaw_is_on_stderr(run: Any) -> N
 class TestLogSound:
     """`log.sound` in the JSON is what it says."""
 
-    def test_one_that_was_read(self) -> None:
+    def test_the_json_marks_a_readable_wal_as_intact(self) -> None:
         document = log_document(node(1, log(1, [(2, 20)], commit=20)))
         assert document is not None
         assert document["sound"] is True
 
-    def test_one_that_is_damaged(self) -> None:
+    def test_the_json_marks_a_corrupt_wal_as_not_intact(self) -> None:
         document = log_document(node(1, log_problem=Problem("corrupt", "the checksum does not match")))
         assert document is not None
         assert (document["sound"], document["index"]) == (False, None)
 
-    def test_one_that_is_not_there_or_could_not_be_looked_at(self) -> None:
+    def test_the_json_is_null_for_a_missing_or_unread_wal(self) -> None:
         assert log_document(node(1, log_problem=Problem("missing", "no WAL there"))) is None
         assert log_document(node(1)) is None
 
-    def test_one_that_its_database_is_ahead_of(self) -> None:
+    def test_the_json_marks_a_wal_behind_its_database_as_not_intact(self) -> None:
         from fleetrecover.etcd.bbolt import DbFacts
 
         values = dict.fromkeys(DbFacts.__dataclass_fields__, 0)
@@ -155,7 +155,7 @@ class TestLogSound:
         assert document["sound"] is True
 
 
-def test_the_commands_are_mounted_once(run: Any) -> None:
+def test_subcommands_are_registered_once_per_process(run: Any) -> None:
     """However many command lines one process runs, as Fabric's does."""
     for _ in range(3):
         run(*NOBODY, "run-config", "etcd1")
@@ -165,12 +165,12 @@ def test_the_commands_are_mounted_once(run: Any) -> None:
 
 @pytest.mark.parametrize("moment", ["9" * 20, "9" * 12, "-" + "9" * 20])
 @pytest.mark.parametrize("words", [["diagnose"], ["snapshot", "list"]])
-def test_a_clock_beyond_every_calendar_ends_no_command(run: Any, words: list[str], moment: str) -> None:
+def test_an_out_of_range_node_clock_changes_no_exit_code(run: Any, words: list[str], moment: str) -> None:
     late = {"machine": f"hostname=etcd2\nclock={moment}\n", "signs": f"{moment} db\n", "made": moment}
     assert run(sound(1), sound(2) | late, *words)[0] == run(sound(1), sound(2), *words)[0]
 
 
 @pytest.mark.parametrize("name", ["r99999999T999999Z-0000", "r99991231T235959Z-0000"])
-def test_nor_does_a_run_that_is_named_so(name: str) -> None:
+def test_a_run_id_with_an_out_of_range_date_does_not_prevent_a_new_run(name: str) -> None:
     keeps = (RunDir(name, "/d", None), RunDir("r30000101T000000Z-0000", "/d", None))
     assert new_run(survey(node(1, log(1, [(1, 3)]), keeps=keeps))).startswith("r30000101T000001Z-")

@@ -50,7 +50,7 @@ def bastion(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(settings, "_consoles", {})
 
 
-def test_the_json_is_as_promised(capsys: pytest.CaptureFixture[str]) -> None:
+def test_hosts_prints_the_documented_json(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["hosts", "--json"]) == 0
     found = json.loads(capsys.readouterr().out)
     assert list(found) == ["schema", "cluster", "hosts"]
@@ -89,7 +89,7 @@ def test_the_json_is_as_promised(capsys: pytest.CaptureFixture[str]) -> None:
     }
 
 
-def test_a_person_reads_it(capsys: pytest.CaptureFixture[str]) -> None:
+def test_hosts_prints_each_login_and_the_ssh_client(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["hosts"]) == 0
     said = capsys.readouterr().out
     assert "etcd1: core@10.0.0.11 port 2222\n  through    ops@bastion port 2200\n" in said
@@ -99,7 +99,7 @@ def test_a_person_reads_it(capsys: pytest.CaptureFixture[str]) -> None:
     assert "SSH client: Paramiko" in said
 
 
-def test_nothing_is_connected_to(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+def test_hosts_opens_no_connection(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     def never(*_: object) -> None:
         raise AssertionError("it connects")
 
@@ -131,7 +131,7 @@ def test_paramiko_is_not_imported(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
     subprocess.run([sys.executable, "-c", code], check=True, stdout=subprocess.DEVNULL, cwd=root)
 
 
-def test_init_says_what_diagnose_says_of_an_unknown_host_key(
+def test_init_and_diagnose_report_an_unknown_host_key_alike(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Not that the program has a fault, and not only that `ssh` should get there."""

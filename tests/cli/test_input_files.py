@@ -133,7 +133,7 @@ def test_a_directory_that_may_not_be_entered(run, monkeypatch, command):
 
 
 @pytest.mark.long
-def test_an_ascii_locale(tmp_path):
+def test_input_files_work_in_an_ascii_locale(tmp_path):
     (tmp_path / "c.yml").write_text("cluster_name: 生产\n" + RKE, encoding="utf-8")
     (tmp_path / "hosts.toml").write_text('cluster = "生产😀"', encoding="utf-8")
     environment = {"PATH": os.defpath, "LC_ALL": "C", "PYTHONUTF8": "0", "PYTHONCOERCECLOCALE": "0"}

@@ -71,7 +71,7 @@ def interrupted(
 
 
 @pytest.mark.long
-def test_in_the_middle_of_a_step_it_says_which_and_what_to_type(tmp_path: Path) -> None:
+def test_ctrl_c_during_a_step_names_the_step_and_the_next_command(tmp_path: Path) -> None:
     body = """
     def run(means, wish, agreed=None):
         means.events.step_begins(STEP)
@@ -107,7 +107,7 @@ def test_steps_on_other_threads_are_named_too(tmp_path: Path) -> None:
 
 
 @pytest.mark.long
-def test_what_is_let_go_of_meanwhile_is_said_at_once(tmp_path: Path) -> None:
+def test_ctrl_c_reports_the_unlocking_before_the_final_message(tmp_path: Path) -> None:
     """The nodes' holds are released before the last word; a step that ends meanwhile was still in the middle."""
     body = """
     from fleetrecover.records.results import StepResult
@@ -126,7 +126,7 @@ def test_what_is_let_go_of_meanwhile_is_said_at_once(tmp_path: Path) -> None:
 
 
 @pytest.mark.long
-def test_at_the_question_there_is_a_new_line_and_nothing_was_changed(tmp_path: Path, terminal: int) -> None:
+def test_ctrl_c_at_the_prompt_reports_no_change_on_a_new_line(tmp_path: Path, terminal: int) -> None:
     body = "recover.recover = lambda *_, **__: context.ask('prod', None)"
     code, said = interrupted(tmp_path, body, "recover", marker="to continue: ", stdin=terminal)
     assert code == 130
@@ -135,7 +135,7 @@ def test_at_the_question_there_is_a_new_line_and_nothing_was_changed(tmp_path: P
 
 @pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("words", [("survey",), ("--json", "diagnose"), ("verify",)])
-def test_a_look_changes_nothing(tmp_path: Path, words: tuple[str, ...]) -> None:
+def test_ctrl_c_during_a_survey_reports_that_nothing_was_changed(tmp_path: Path, words: tuple[str, ...]) -> None:
     body = """
     import fleetrecover.survey.verify
     collect.take_survey = observe.take_survey = fleetrecover.survey.verify.take_survey = stay
@@ -163,18 +163,18 @@ def steps(*names: str) -> tuple[Wait, ...]:
         ("clean", "`fleetrecover clean r1` resumes it"),
     ],
 )
-def test_what_to_type_depends_on_the_command(command: str, hint: str) -> None:
+def test_the_hint_after_ctrl_c_depends_on_the_command(command: str, hint: str) -> None:
     assert told(command, steps("etcd1"), 0, "r1").hint == hint
     between = told(command, (), 3, "r1")
     assert between.hint == hint and "between two steps of run r1" in between.message
 
 
-def test_a_command_whose_changes_are_no_steps_does_not_claim_that_nothing_was_changed() -> None:
+def test_an_interrupted_save_does_not_claim_that_nothing_was_changed() -> None:
     assert told("save", (), 0, "").message == "interrupted"
     assert told("recover", (), 0, "").message == "interrupted; nothing was changed"
 
 
-def test_a_wait_that_is_no_step_is_not_in_the_middle() -> None:
+def test_a_plain_wait_is_not_listed_as_a_running_step() -> None:
     waits = Waits(lambda _: None)
     waits.begin("etcd1", "no answer yet")
     assert waits.steps() == ()

@@ -172,7 +172,7 @@ MAKERS = (of_init, of_hosts, of_inspect)
 
 @pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("make", MAKERS)
-def test_a_changed_file(
+def test_mutated_input_files_cause_no_crash(
     make: Maker, tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     run(make, FILES, tmp_path, capsys, monkeypatch)

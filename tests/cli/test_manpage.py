@@ -26,7 +26,7 @@ def test_every_command_option_and_example_is_in_the_page() -> None:
     assert not re.search(r"^[.'](?!TH|SH|SS|PP|TP|B )", page, re.MULTILINE)
 
 
-def test_examples_stand_in_the_help(capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_help_shows_examples(capsys: pytest.CaptureFixture[str]) -> None:
     assert root.run(["diagnose", "--help"]) == 0
     assert "Examples:\n    fleetrecover diagnose\n" in capsys.readouterr().out
 

@@ -70,13 +70,13 @@ def test_help_is_never_cut_off(tmp_path: Path, words: tuple[str, ...]) -> None:
 
 @pytest.mark.sampled(first=3)
 @pytest.mark.parametrize("words", [("-V",), ("--version",), ("--json", "-V"), ("survey", "--version")])
-def test_the_version(tmp_path: Path, words: tuple[str, ...]) -> None:
+def test_the_version_option_prints_the_version(tmp_path: Path, words: tuple[str, ...]) -> None:
     done = run(tmp_path, *words)
     assert (done.returncode, done.stdout) == (0, f"fleetrecover {__version__}\n")
 
 
 @pytest.mark.long
-def test_the_first_word_of_a_survey_is_who_is_asked(tmp_path: Path) -> None:
+def test_a_survey_first_prints_which_nodes_it_queries(tmp_path: Path) -> None:
     done = run(tmp_path, "survey")
     assert done.returncode == 0, done.stderr
     assert done.stderr.startswith("querying 3 nodes: etcd1, etcd2, etcd3 …\n")
@@ -128,7 +128,7 @@ def test_colours_on_a_terminal_and_none_with_no_color(tmp_path: Path) -> None:
         (("diagnose",), 12),
     ],
 )
-def test_what_cannot_be_reached_or_was_typed_wrongly_is_no_fault_of_the_program(
+def test_unreachable_hosts_and_usage_errors_print_no_traceback(
     tmp_path: Path, words: tuple[str, ...], code: int
 ) -> None:
     done = run(tmp_path, *words)
@@ -141,7 +141,7 @@ def test_a_remote_error_that_escapes_is_undetermined(kind: type[RemoteError]) ->
     assert kind("etcd1", "x").code == 12
 
 
-def test_init_says_what_diagnose_says_of_a_host_key() -> None:
+def test_init_passes_on_the_host_key_error_and_hint() -> None:
     hint = "log in once and compare the fingerprint with the one on the node's console: `ssh …`"
     node = NodeFacts(
         Host("node", "x"), reachable=False, problem=Problem("host-key", "node: its host key is not in f", hint)
@@ -154,7 +154,7 @@ def test_init_says_what_diagnose_says_of_a_host_key() -> None:
 
 
 @pytest.mark.long
-def test_a_report_by_the_last_four_characters(tmp_path: Path) -> None:
+def test_report_finds_a_run_by_its_last_four_characters(tmp_path: Path) -> None:
     runs = [f"r2026010{n}T120000Z-ab{n}{n}" for n in range(1, 8)]
     for name in runs:
         journal = Journal.open("prod", name, tmp_path / "state")
@@ -170,13 +170,13 @@ def test_a_report_by_the_last_four_characters(tmp_path: Path) -> None:
     assert "recovered (1 of 3)" in table
 
 
-def test_options_that_may_stand_anywhere_are_moved_to_the_front() -> None:
+def test_global_options_are_moved_before_the_command() -> None:
     assert root.hoist(["diagnose", "-V", "--json"]) == ["-V", "--json", "diagnose"]
     assert root.command_of(root.hoist(["undo", "r1", "--inventory", "x"])) == "undo"
 
 
 @pytest.mark.long
-def test_a_method_that_is_not_there(tmp_path: Path) -> None:
+def test_an_unknown_method_exits_2_and_lists_the_methods(tmp_path: Path) -> None:
     for command in ("plan", "recover"):
         done = run(tmp_path, command, "--method", "reseat")
         assert done.returncode == 2

@@ -18,7 +18,7 @@ from tests.commands.shells import program, run
 PATHS = RunPaths("/d.fleetrecover", "r1")
 
 
-def test_a_probe_depends_on_the_one_before_it_only_where_that_is_asked() -> None:
+def test_a_probe_depends_on_the_previous_one_only_on_request() -> None:
     assert not probes.machine().command.after_good
     assert probes.machine().after_good().command.after_good
 
@@ -32,7 +32,7 @@ def test_a_probe_depends_on_the_one_before_it_only_where_that_is_asked() -> None
         lambda: snapshot_action("x", ["mv a b", "sync"]),
     ],
 )
-def test_a_person_is_shown_an_actions_own_lines_and_not_what_every_script_begins_with(
+def test_a_displayed_action_omits_the_script_preamble(
     make: Callable[[], Action],
 ) -> None:
     assert make().command.display == "mv a b\nsync"
@@ -42,7 +42,7 @@ def test_a_person_is_shown_an_actions_own_lines_and_not_what_every_script_begins
     "write",
     [partial(actions.open_run, PATHS), partial(actions.write_proof, PATHS), partial(write_note, PATHS, "n")],
 )
-def test_the_same_record_is_the_same_file_however_it_was_put_together(
+def test_a_record_is_serialised_independently_of_key_order(
     write: Callable[[Mapping[str, object]], Action],
 ) -> None:
     assert write({"a": 1, "b": 2}) == write({"b": 2, "a": 1})
@@ -51,12 +51,12 @@ def test_the_same_record_is_the_same_file_however_it_was_put_together(
 @pytest.mark.parametrize(
     "make", [lambda: evidence.certificates([]).command, lambda: pods.record(PATHS, [], "/d").command]
 )
-def test_a_script_about_nothing_can_stand_among_others(make: Callable[[], Command]) -> None:
+def test_a_script_for_an_empty_list_is_valid_in_a_subshell(make: Callable[[], Command]) -> None:
     assert run(["sh", "-n"], Command("x", f"(\n{make().script})\n")).returncode == 0
 
 
 @pytest.mark.parametrize(("inspect", "made"), [("exit 1", b"set -eu\nexec etcd\n"), ("exit 0", b"")])
-def test_a_container_that_is_not_there_is_made_with_its_own_script_untouched(
+def test_the_create_script_runs_unchanged_if_the_container_is_missing(
     tmp_path: Path, inspect: str, made: bytes
 ) -> None:
     action = containers.unless_there("docker", "etcd", Action.of("create", ["echo 'set -eu\nexec etcd'"]))

@@ -64,7 +64,7 @@ def said(done: subprocess.CompletedProcess[bytes]) -> Result:
     return Result(Command("x", ""), done.returncode, done.stdout, done.stderr)
 
 
-def test_the_next_one_is_refused_while_one_runs_and_told_how_long_it_may_take(
+def test_a_second_script_is_refused_with_the_name_and_timeout_of_the_running_one(
     shell: list[str], tmp_path: Path, paths: RunPaths
 ) -> None:
     first = running(shell, tmp_path, paths)
@@ -82,7 +82,7 @@ def test_the_next_one_is_refused_while_one_runs_and_told_how_long_it_may_take(
 
 @pytest.mark.sampled(first=1)
 @pytest.mark.parametrize("how", ["released", "broken"])
-def test_the_mark_outlives_the_hold(shell: list[str], tmp_path: Path, paths: RunPaths, how: str) -> None:
+def test_the_busy_marker_outlives_the_lock(shell: list[str], tmp_path: Path, paths: RunPaths, how: str) -> None:
     """Ctrl-C lets the hold go, and a dead bastion's hold is broken: the script on the node goes on."""
     first = running(shell, tmp_path, paths)
     end = actions.release_hold(paths, "first") if how == "released" else actions.break_hold(paths, "first")
@@ -97,7 +97,7 @@ def test_the_mark_outlives_the_hold(shell: list[str], tmp_path: Path, paths: Run
 
 @pytest.mark.sampled(first=1)
 @pytest.mark.parametrize("how", ["released", "broken"])
-def test_a_script_of_the_version_before_is_waited_for_too(
+def test_the_busy_marker_of_the_previous_release_is_honoured(
     shell: list[str], tmp_path: Path, paths: RunPaths, how: str
 ) -> None:
     """It had its mark in the hold: it is seen there, and kept when the hold goes."""
@@ -119,7 +119,7 @@ def test_a_script_of_the_version_before_is_waited_for_too(
 
 @pytest.mark.sampled(first=2)
 @pytest.mark.parametrize("what", ["gone", "another process of that number", "before a reboot", "nonsense", "empty"])
-def test_a_mark_of_which_the_process_is_gone_is_removed(
+def test_the_busy_marker_of_a_dead_process_is_removed(
     shell: list[str], tmp_path: Path, paths: RunPaths, what: str
 ) -> None:
     take(shell, paths, "t")
@@ -140,7 +140,7 @@ def test_a_mark_of_which_the_process_is_gone_is_removed(
     assert run(shell, quick(tmp_path).guarded(paths.hold, "t")).returncode == BUSY, "this process lives"
 
 
-def test_a_killed_script_leaves_a_mark_that_stops_nobody_and_goes_with_the_hold(
+def test_a_killed_scripts_marker_blocks_nothing_and_is_removed_with_the_lock(
     shell: list[str], tmp_path: Path, paths: RunPaths
 ) -> None:
     first = running(shell, tmp_path, paths)
@@ -153,9 +153,7 @@ def test_a_killed_script_leaves_a_mark_that_stops_nobody_and_goes_with_the_hold(
     assert not Path(paths.keep_root).exists()
 
 
-def test_the_exit_code_is_the_scripts_own_and_its_traps_are_too(
-    shell: list[str], tmp_path: Path, paths: RunPaths
-) -> None:
+def test_a_guarded_script_keeps_its_exit_code_and_traps(shell: list[str], tmp_path: Path, paths: RunPaths) -> None:
     take(shell, paths, "t")
     script = f"set -eu\ntrap ': > {tmp_path}/trapped' EXIT\nexit 7\n"
     assert run(shell, Action(Command("x", script)).guarded(paths.hold, "t")).returncode == 7
@@ -163,7 +161,7 @@ def test_the_exit_code_is_the_scripts_own_and_its_traps_are_too(
     assert not mark(paths).exists()
 
 
-def test_who_lost_the_hold_while_it_waited_for_its_turn_writes_nothing(
+def test_a_script_that_lost_the_lock_while_waiting_writes_nothing(
     shell: list[str], tmp_path: Path, paths: RunPaths
 ) -> None:
     """The token is looked at again once the mark is set: `ln`, which sets it, is where the hold is lost here."""
@@ -177,7 +175,7 @@ def test_who_lost_the_hold_while_it_waited_for_its_turn_writes_nothing(
 
 
 @pytest.mark.sampled(first=0)
-def test_of_many_at_once_one_at_a_time_runs(shell: list[str], tmp_path: Path, paths: RunPaths) -> None:
+def test_concurrent_scripts_run_one_at_a_time(shell: list[str], tmp_path: Path, paths: RunPaths) -> None:
     """Also where the mark of a process that is gone is in the way, which each of them finds and takes away."""
     take(shell, paths, "t")
     script = f"mkdir {tmp_path}/one || exit 9\nsleep 0.2\nrmdir {tmp_path}/one\n"
@@ -195,7 +193,7 @@ def test_of_many_at_once_one_at_a_time_runs(shell: list[str], tmp_path: Path, pa
 ROUNDS = 3
 
 
-def test_who_was_taking_a_mark_away_and_is_gone_is_in_nobodys_way(
+def test_a_process_that_died_while_removing_a_marker_blocks_nothing(
     shell: list[str], tmp_path: Path, paths: RunPaths
 ) -> None:
     take(shell, paths, "t")
@@ -232,7 +230,7 @@ def test_a_copy_ends_with_its_connection(shell: list[str], tmp_path: Path, paths
 
 
 @pytest.mark.sampled(first=0)
-def test_a_copy_of_the_container_engines_ends_with_the_connection_of_its_client(
+def test_a_copy_in_a_docker_root_shell_ends_with_the_clients_connection(
     shell: list[str], tmp_path: Path, paths: RunPaths
 ) -> None:
     """A shell that the engine gave is no descendant of the ssh server's process; its client is."""

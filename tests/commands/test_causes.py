@@ -26,7 +26,7 @@ def parsed(probe, *lines):
         ("running", [OLD_SYNC.format("ErrImagePull")], "ErrImagePull"),
     ],
 )
-def test_the_error_that_keeps_etcd_down(state, log, error):
+def test_the_error_that_keeps_etcd_down_is_read_from_the_launchers_log(state, log, error):
     assert parsed(causes.launcher(["kubelet"]), f"kubelet {state}", *log).error == error
 
 

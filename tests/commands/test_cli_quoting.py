@@ -59,7 +59,7 @@ SCRIPTS = dict(scripts())
 
 
 @pytest.mark.parametrize("name", SCRIPTS)
-def test_it_is_quoted(name: str) -> None:
+def test_every_script_quotes_the_container_cli_path(name: str) -> None:
     script = SCRIPTS[name].script
     assert "my tools" in script or name == "schedule.scheduler", "it is not used at all"
     assert CLI not in script, "as it is it would be several words, and open a quote"
@@ -67,5 +67,5 @@ def test_it_is_quoted(name: str) -> None:
     subprocess.run(["sh", "-n"], input=script, text=True, check=True, timeout=60)
 
 
-def test_all_that_there_are_were_tried() -> None:
+def test_the_quoting_test_covers_at_least_thirty_scripts() -> None:
     assert len(SCRIPTS) >= 30

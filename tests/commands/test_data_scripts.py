@@ -64,7 +64,7 @@ def keep(data: Path, paths: RunPaths, work: Path, need: int = 4096) -> Action:
 
 
 @pytest.mark.long
-def test_keeping_elsewhere_and_putting_back(data: Path, paths: RunPaths, tmp_path: Path) -> None:
+def test_a_backup_in_the_work_dir_is_restored_by_a_repeatable_undo(data: Path, paths: RunPaths, tmp_path: Path) -> None:
     """The one elsewhere is the original, what stood in place the working copy; undo brings it back, and can be repeated."""
     before, work = content(data / "member"), tmp_path / "spare"
     work.mkdir()
@@ -89,7 +89,9 @@ def test_keeping_elsewhere_and_putting_back(data: Path, paths: RunPaths, tmp_pat
     assert list(work.iterdir()) == []
 
 
-def test_undo_before_the_copy_elsewhere_was_adopted(data: Path, paths: RunPaths, tmp_path: Path) -> None:
+def test_undo_of_a_work_dir_run_before_installation_removes_only_the_runs_copies(
+    data: Path, paths: RunPaths, tmp_path: Path
+) -> None:
     """Copies of ours are removed to make room; nothing else is."""
     before, work = content(data / "member"), tmp_path / "spare"
     work.mkdir()
@@ -100,7 +102,9 @@ def test_undo_before_the_copy_elsewhere_was_adopted(data: Path, paths: RunPaths,
     assert not Path(paths.at("partial")).exists()
 
 
-def test_a_copy_elsewhere_that_was_interrupted(data: Path, paths: RunPaths, tmp_path: Path) -> None:
+def test_an_interrupted_copy_to_the_work_dir_does_not_count_as_a_backup(
+    data: Path, paths: RunPaths, tmp_path: Path
+) -> None:
     """Until it is whole and compared it is no original; one that is not equal any more is kept, and made anew."""
     before, work = content(data / "member"), tmp_path / "spare"
     (work / "r1" / "original.new" / "member").mkdir(parents=True)
@@ -119,7 +123,7 @@ def test_a_copy_elsewhere_that_was_interrupted(data: Path, paths: RunPaths, tmp_
     assert (work / "r1" / "superseded" / "member" / "wal" / "0.wal").read_text() == "older"
 
 
-def test_no_space_elsewhere_changes_nothing(data: Path, paths: RunPaths, tmp_path: Path) -> None:
+def test_a_full_work_dir_changes_nothing(data: Path, paths: RunPaths, tmp_path: Path) -> None:
     """It is looked at on the node, too."""
     before = content(data)
     assert sh(keep(data, paths, tmp_path / "spare", need=1 << 60)) == actions.NO_SPACE
@@ -127,7 +131,7 @@ def test_no_space_elsewhere_changes_nothing(data: Path, paths: RunPaths, tmp_pat
     assert sh(actions.copy_original(paths, str(data), need=1 << 60)) == actions.NO_SPACE
 
 
-def test_clean_removes_no_directory_that_a_link_of_somebody_names(data: Path, paths: RunPaths, tmp_path: Path) -> None:
+def test_clean_does_not_follow_a_foreign_symlink(data: Path, paths: RunPaths, tmp_path: Path) -> None:
     """Only one that bears the run's name."""
     precious = tmp_path / "precious" / "original"
     precious.mkdir(parents=True)
@@ -137,7 +141,7 @@ def test_clean_removes_no_directory_that_a_link_of_somebody_names(data: Path, pa
     assert precious.is_dir()
 
 
-def test_work_directories_that_will_not_do(tmp_path: Path) -> None:
+def test_a_missing_or_world_writable_work_dir_is_reported(tmp_path: Path) -> None:
     """Not there, or open to everybody: said before anything is changed."""
     for mode, problem in ((0o700, None), (0o777, "everybody may write there")):
         tmp_path.chmod(mode)
@@ -153,13 +157,13 @@ def test_work_directories_that_will_not_do(tmp_path: Path) -> None:
 # --- as it is in the field ---------------------------------------------------------------------------------------------
 
 
-def test_a_reflink_is_tried_before_it_is_relied_on(paths: RunPaths) -> None:
+def test_the_reflink_probe_leaves_no_files(paths: RunPaths) -> None:
     """Either way nothing stays."""
     assert sh(actions.probe_reflink(paths)) in (0, actions.NO_REFLINK)
     assert list(Path(paths.root).iterdir()) == []
 
 
-def test_parts_that_lie_somewhere_else_are_told(data: Path, tmp_path: Path) -> None:
+def test_a_symlink_inside_the_data_directory_is_reported(data: Path, tmp_path: Path) -> None:
     """A copy of a symbolic link is no copy of what it leads to."""
     assert seen(data).data.inner == ()
     (data / "member" / "wal").rename(tmp_path / "fast-disk")
@@ -167,7 +171,7 @@ def test_parts_that_lie_somewhere_else_are_told(data: Path, tmp_path: Path) -> N
     assert seen(data).data.inner == ("member/wal is a symbolic link",)
 
 
-def test_a_data_directory_behind_a_symbolic_link(data: Path, tmp_path: Path) -> None:
+def test_backups_of_a_symlinked_data_directory_go_beside_its_target(data: Path, tmp_path: Path) -> None:
     """What runs keep lies beside the real one."""
     link = tmp_path / "link"
     link.symlink_to(data)
@@ -175,7 +179,7 @@ def test_a_data_directory_behind_a_symbolic_link(data: Path, tmp_path: Path) -> 
     assert (found.real, found.symlink, found.keep_root) == (str(data), True, f"{data}.fleetrecover")
 
 
-def test_the_copy_gets_the_label_of_the_data(data: Path, paths: RunPaths, tmp_path: Path) -> None:
+def test_the_copy_gets_the_selinux_label_of_the_data(data: Path, paths: RunPaths, tmp_path: Path) -> None:
     """SELinux: without it a container that was not started with :z may not enter the copy."""
     tools = tmp_path / "tools"
     tools.mkdir()
@@ -195,7 +199,7 @@ def test_the_copy_gets_the_label_of_the_data(data: Path, paths: RunPaths, tmp_pa
     assert probes.parse_listing("/d", "real=/d\nlabel=?\n").data.label == ""
 
 
-def test_the_copy_leaves_out_the_segments_that_no_start_reads(data: Path, paths: RunPaths) -> None:
+def test_the_copy_omits_wal_segments_that_etcd_does_not_need(data: Path, paths: RunPaths) -> None:
     names = [f"{number:016x}-{100 * number:016x}.wal" for number in (9, 10, 11)]
     for name in names:
         (data / "member" / "wal" / name).write_text(name)
@@ -210,7 +214,7 @@ def test_the_copy_leaves_out_the_segments_that_no_start_reads(data: Path, paths:
     assert Path(paths.at("original"), "member/wal", names[0]).exists()
 
 
-def test_the_copy_belongs_to_whom_the_data_belongs(data: Path, paths: RunPaths) -> None:
+def test_the_copy_has_the_owner_of_the_data(data: Path, paths: RunPaths) -> None:
     """etcd may run as somebody else."""
     if os.geteuid() == 0:
         for path in (data, *data.rglob("*")):
@@ -227,7 +231,7 @@ def test_the_copy_belongs_to_whom_the_data_belongs(data: Path, paths: RunPaths) 
 # --- hostile names -----------------------------------------------------------------------------------------------------
 
 
-def test_names_of_files_forge_no_line(data: Path, tmp_path: Path) -> None:
+def test_file_names_cannot_inject_lines_into_the_listing(data: Path, tmp_path: Path) -> None:
     """A file name may hold a line feed, and what looks like our own lines after it; and nothing of it is run."""
     cwd = tmp_path / "cwd"
     cwd.mkdir()
@@ -256,7 +260,7 @@ def test_a_path_with_a_line_feed_is_refused(tmp_path: Path) -> None:
     assert subprocess.run(["sh"], input=script.encode(), capture_output=True, check=False).returncode != 0
 
 
-def test_paths_that_look_like_commands(tmp_path: Path) -> None:
+def test_paths_with_shell_syntax_are_never_executed(tmp_path: Path) -> None:
     """Every script that takes a path, on a path that would do harm if it were not quoted everywhere."""
     cwd = tmp_path / "cwd"
     cwd.mkdir()
@@ -290,7 +294,7 @@ def test_paths_that_look_like_commands(tmp_path: Path) -> None:
     assert content(data / "member") != {}
 
 
-def test_a_place_that_somebody_else_made_is_not_used(data: Path, tmp_path: Path) -> None:
+def test_a_backup_directory_created_by_another_user_is_refused(data: Path, tmp_path: Path) -> None:
     """Who owns the data directory could lead us, as root, to change any other."""
     victim = tmp_path / "victim"
     victim.mkdir(mode=0o755)
@@ -309,7 +313,7 @@ def test_a_place_that_somebody_else_made_is_not_used(data: Path, tmp_path: Path)
         assert seen(data).keeps == ()
 
 
-def test_a_real_path_must_be_one() -> None:
+def test_an_invalid_real_path_is_a_format_error() -> None:
     with pytest.raises(FormatError):
         probes.parse_listing("/d", "real=d\n")
 

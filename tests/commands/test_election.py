@@ -19,7 +19,7 @@ FILES = CertificateFiles("/k/p.pem", "/k/p key.pem", "/k/ca.pem")
 MEMBER = ElectionCandidate("https://10.0.0.1:2380", 0xA1, 0xB2, 0xC3, 1_000_000_007, 1, (2380,), FILES)
 
 
-def test_the_message_is_one_of_rafts() -> None:
+def test_the_election_trigger_is_a_raft_timeout_now_message() -> None:
     found = {field.number: field.value for field in read(timeout_now(0xA1, 1 << 63, 7))}
     assert found == {1: 14, 2: 0xA1, 3: 1 << 63, 4: 7}
 
@@ -62,7 +62,7 @@ def run(tmp_path: Path, candidate: ElectionCandidate, openssl: str = HEARD) -> s
         ("echo 'HTTP/1.1 412 Precondition Failed'; echo x", "HTTP/1.1 412 Precondition Failed"),
     ],
 )
-def test_it_is_sent_once_the_others_are_connected(tmp_path: Path, answers: str, told: str) -> None:
+def test_the_election_trigger_is_sent_once_the_peers_are_connected(tmp_path: Path, answers: str, told: str) -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
         with socket.create_connection(("127.0.0.1", port)):
@@ -74,7 +74,9 @@ def test_it_is_sent_once_the_others_are_connected(tmp_path: Path, answers: str, 
     assert "-verify_return_error" in argv
 
 
-def test_it_is_not_sent_to_one_that_nobody_could_vote_for(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_election_trigger_is_not_sent_without_connected_peers(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """A candidate that nobody hears waits for a whole timeout before it stands again."""
     monkeypatch.setattr(election, "TRIES", 2)
     with socket.create_server(("127.0.0.1", 0)) as server:
@@ -83,12 +85,12 @@ def test_it_is_not_sent_to_one_that_nobody_could_vote_for(tmp_path: Path, monkey
     assert not (tmp_path / "sent").exists()
 
 
-def test_without_openssl_it_is_left_to_its_timer(tmp_path: Path) -> None:
+def test_no_election_is_triggered_without_openssl(tmp_path: Path) -> None:
     assert run(tmp_path, MEMBER, "") == "there is no openssl"
 
 
 @pytest.mark.parametrize(("listens", "told"), [(True, election.CALLED), (False, "it does not listen yet")])
-def test_the_only_voter_is_told_when_it_listens(
+def test_a_sole_voter_gets_the_election_trigger_once_it_listens(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, listens: bool, told: str
 ) -> None:
     monkeypatch.setattr(election, "TRIES", 2)
@@ -99,6 +101,6 @@ def test_the_only_voter_is_told_when_it_listens(
         assert run(tmp_path, replace(MEMBER, votes=0, ports=(server.getsockname()[1],))) == told
 
 
-def test_a_term_is_shown_where_one_is_meant() -> None:
+def test_the_displayed_command_names_the_term_if_one_is_set() -> None:
     assert call(MEMBER).command.display.endswith("start an election now, in term 1000000007")
     assert call(replace(MEMBER, term=0)).command.display.endswith("start an election now")

@@ -28,7 +28,9 @@ GOOD = b"http://127.0.0.1:54081 is healthy: successfully committed proposal: too
         pytest.param(1, b"", ALARM, True, id="3.5 with an alarm: the read succeeded, quorum stands"),
     ],
 )
-def test_health_is_whether_quorum_stands(code: int, stdout: bytes, stderr: bytes, healthy: bool) -> None:
+def test_the_health_probe_reports_whether_there_is_quorum(
+    code: int, stdout: bytes, stderr: bytes, healthy: bool
+) -> None:
     probe = Etcdctl(Containers(), "etcd", "https://127.0.0.1:2379").health()
     assert probe.parse(Result(probe.command, code, stdout, stderr)) is healthy
 
@@ -36,7 +38,7 @@ def test_health_is_whether_quorum_stands(code: int, stdout: bytes, stderr: bytes
 @pytest.mark.parametrize(
     ("read", "healthy"), [("exit 0", True), ("echo 'permission denied' >&2; exit 1", True), ("exit 1", False)]
 )
-def test_3_6_0_cannot_tell_its_health_and_is_asked_by_a_read(tmp_path: Path, read: str, healthy: bool) -> None:
+def test_health_on_etcd_3_6_0_falls_back_to_a_read(tmp_path: Path, read: str, healthy: bool) -> None:
     """Its `endpoint health` takes our variables for options that were given twice."""
     docker = tmp_path / "docker"
     fatal = '{"level":"fatal","msg":"conflicting environment variable is shadowed by corresponding command-line flag"}'

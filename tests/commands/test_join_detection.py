@@ -22,7 +22,7 @@ def succeeds(command: str, shell: str) -> bool:
 
 @pytest.mark.parametrize("address", ["127.0.0.1", "::1"])
 @pytest.mark.parametrize("shell", ["sh", *(pytest.param(name, marks=pytest.mark.long) for name in ("bash", "busybox"))])
-def test_who_waits_to_be_let_in_is_seen(address: str, shell: str) -> None:
+def test_a_connection_in_the_listen_queue_is_detected(address: str, shell: str) -> None:
     if shutil.which(shell) is None:
         pytest.skip(f"no {shell} is here")
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
@@ -43,7 +43,7 @@ def test_who_waits_to_be_let_in_is_seen(address: str, shell: str) -> None:
                 assert succeeds(asked, shell), "one waits, but another was let in"
 
 
-def test_one_that_may_be_slow_is_asked_once_more_with_more_time(tmp_path: Path) -> None:
+def test_a_slow_member_is_queried_again_with_a_longer_timeout(tmp_path: Path) -> None:
     """Where nobody waits in the queue; one whose start is waited for is given its time at once."""
     tools = program(tmp_path / "bin", "docker", f'[ "$1" != exec ] || echo "$@" >>{tmp_path}/asked; exit 1')
 

@@ -39,7 +39,7 @@ def paths(data: Path) -> RunPaths:
     return RunPaths(f"{data}.fleetrecover", "r1")
 
 
-def test_one_takes_it_and_the_other_does_not(data: Path) -> None:
+def test_the_lock_is_exclusive_and_reentrant(data: Path) -> None:
     """And whoever has it may take it twice."""
     assert sh(actions.take_hold(paths(data), HOLDER, "mine")) == 0
     assert sh(actions.take_hold(paths(data), HOLDER, "mine")) == 0
@@ -49,7 +49,7 @@ def test_one_takes_it_and_the_other_does_not(data: Path) -> None:
     assert (hold.token, hold.who, hold.since) == ("mine", "ann", "now")
 
 
-def test_what_a_power_cut_left_of_a_hold_can_be_seen_and_broken(data: Path) -> None:
+def test_an_empty_lock_left_by_a_power_cut_can_be_listed_and_broken(data: Path) -> None:
     """The directory was made, nothing had been written into it: it would block every run for ever."""
     Path(paths(data).hold).mkdir(parents=True)
     assert sh(actions.take_hold(paths(data), HOLDER, "mine")) == actions.HELD
@@ -60,7 +60,7 @@ def test_what_a_power_cut_left_of_a_hold_can_be_seen_and_broken(data: Path) -> N
     assert sh(actions.take_hold(paths(data), HOLDER, "mine")) == 0
 
 
-def test_only_the_hold_of_the_dead_one_is_broken(data: Path) -> None:
+def test_breaking_a_stale_lock_spares_a_new_holders_lock(data: Path) -> None:
     """Somebody else may have taken it meanwhile."""
     assert sh(actions.take_hold(paths(data), HOLDER, "mine")) == 0
     assert sh(actions.break_hold(paths(data), "dead")) == actions.HELD
@@ -68,7 +68,7 @@ def test_only_the_hold_of_the_dead_one_is_broken(data: Path) -> None:
     assert seen(data) is not None
 
 
-def test_who_lost_it_writes_nothing(data: Path) -> None:
+def test_a_run_that_lost_the_lock_writes_nothing(data: Path) -> None:
     """The guard is in each write."""
     assert sh(actions.take_hold(paths(data), HOLDER, "mine")) == 0
     mark = actions.mark(paths(data), "finished")
@@ -79,7 +79,7 @@ def test_who_lost_it_writes_nothing(data: Path) -> None:
     assert Path(paths(data).at("finished")).exists()
 
 
-def test_put_data_back_from_every_state(data: Path) -> None:
+def test_undo_restores_the_data_from_every_intermediate_state(data: Path) -> None:
     """Moved or not, joined or not, half done: what was is back, what the run made lies withdrawn."""
     for before in ("original", "nothing"):
         for now in ("new", "empty"):
@@ -123,7 +123,7 @@ def with_tool(tmp_path: Path, tool: str, body: str, action: Action) -> subproces
     return subprocess.run(["sh"], input=script.encode(), check=False, capture_output=True)
 
 
-def test_a_full_disk_is_not_taken_for_a_hold_of_somebody_else(data: Path, tmp_path: Path) -> None:
+def test_a_full_disk_is_not_mistaken_for_another_runs_lock(data: Path, tmp_path: Path) -> None:
     Path(paths(data).keep_root).mkdir()
     full = 'case " $* " in *" -p "*) exec /bin/mkdir "$@" ;; esac; echo "mkdir: x: No space left on device" >&2; exit 1'
     done = with_tool(tmp_path, "mkdir", full, actions.take_hold(paths(data), HOLDER, "mine"))
@@ -131,13 +131,13 @@ def test_a_full_disk_is_not_taken_for_a_hold_of_somebody_else(data: Path, tmp_pa
     assert b"No space left" in done.stderr
 
 
-def test_a_file_is_flushed_alone(data: Path, tmp_path: Path) -> None:
+def test_a_file_is_flushed_without_a_global_sync(data: Path, tmp_path: Path) -> None:
     """A `sync` of all filesystems waits for whatever else the host is writing, and for ever where a network's disk is gone."""
     action = actions.take_hold(paths(data), HOLDER, "mine")
     assert with_tool(tmp_path, "sync", "[ $# != 0 ]", action).returncode == 0
 
 
-def test_a_hold_that_could_not_be_written_leaves_nothing_behind(data: Path, tmp_path: Path) -> None:
+def test_a_failed_lock_write_leaves_nothing_behind(data: Path, tmp_path: Path) -> None:
     action = actions.take_hold(paths(data), HOLDER, "mine")
     assert with_tool(tmp_path, "mv", "exit 1", action).returncode not in (0, actions.HELD)
     assert not Path(paths(data).hold).exists()

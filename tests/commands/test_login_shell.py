@@ -60,7 +60,7 @@ def fed(login: str, cli: Path, script: str, source: Path | None = None) -> subpr
 
 
 @pytest.mark.parametrize("login", LOGIN_SHELLS)
-def test_a_script_and_its_streams_do_not_pass_through_the_engine(login: str, tmp_path: Path) -> None:
+def test_a_script_and_its_streams_bypass_the_docker_daemon(login: str, tmp_path: Path) -> None:
     """Whatever shell the login has: the session's own pipes are the script's, and no argument says what is in it."""
     script = f"echo word ${THROUGH}; echo oops >&2; readlink /proc/${LOGIN}/fd/1 /proc/$$/fd/1; exit 7\n"
     cli = engine(tmp_path)
@@ -73,7 +73,7 @@ def test_a_script_and_its_streams_do_not_pass_through_the_engine(login: str, tmp
     assert "oops" not in seen and "word" not in seen
 
 
-def test_what_the_engine_is_told(tmp_path: Path) -> None:
+def test_the_root_helper_container_gets_the_expected_docker_arguments(tmp_path: Path) -> None:
     """An image that is there, by its id; nothing of the host below a writable mount; no log, and a label of ours."""
     fed("sh", engine(tmp_path), "exit 0")
     words = (tmp_path / "seen").read_text().splitlines()
@@ -87,21 +87,21 @@ def test_what_the_engine_is_told(tmp_path: Path) -> None:
     assert "--privileged" not in words and "-i" not in words and "-t" not in words[: words.index(IMAGE)]
 
 
-def test_the_environment_is_not_the_images(tmp_path: Path) -> None:
+def test_the_root_shell_does_not_inherit_the_images_environment(tmp_path: Path) -> None:
     cli = engine(tmp_path, "export ETCDCTL_API=2 DOCKER_HOST=tcp://elsewhere")
     told = fed("sh", cli, "env")
     assert b"ETCDCTL_API" not in told.stdout and b"DOCKER_HOST" not in told.stdout
     assert b"HOME=/root\n" in told.stdout
 
 
-def test_an_engine_of_another_machine_is_not_taken(tmp_path: Path) -> None:
+def test_a_docker_daemon_on_another_machine_is_refused(tmp_path: Path) -> None:
     """There the process of that number is another one, or none."""
     told = fed("sh", engine(tmp_path, 'set -- "$1" "$2" "$3" "$4" 1 "$6" "$7"'), "echo never")
     assert (told.returncode, told.stdout) == (96, b"")
     assert "on another machine" in (tmp_path / "lost").read_text()
 
 
-def test_streams_that_cannot_be_opened_anew_are_told(tmp_path: Path) -> None:
+def test_a_session_without_pipes_is_reported(tmp_path: Path) -> None:
     told = fed("sh", engine(tmp_path), "echo never", tmp_path / "script")
     assert (told.returncode, told.stdout) == (95, b"")
     assert b"gives commands no pipes" in told.stderr
@@ -132,7 +132,7 @@ OFFERS = {
 # busybox has an `id` of its own, which a stand-in does not replace
 @pytest.mark.parametrize("shell", [shell for shell in EACH_SHELL if shell.id != "busybox"])
 @pytest.mark.parametrize("case", OFFERS)
-def test_what_a_host_offers(case: str, shell: list[str], tmp_path: Path) -> None:
+def test_the_probe_reports_how_a_host_can_provide_root(case: str, shell: list[str], tmp_path: Path) -> None:
     uid, docker, wanted = OFFERS[case]
     path = program(program(tmp_path, "id", uid), "docker", docker)
     program(path, "nsenter", "exit 1")
@@ -157,20 +157,20 @@ def test_what_a_host_offers(case: str, shell: list[str], tmp_path: Path) -> None
         "problem=of yours\n",
     ],
 )
-def test_an_odd_answer_is_none(text: str) -> None:
+def test_a_malformed_root_access_response_is_a_format_error(text: str) -> None:
     probe = engine_offer("docker")
     with pytest.raises(FormatError):
         probe.parse(Result(probe.command, 0, text.encode(), b""))
 
 
-def test_whether_it_is_root() -> None:
+def test_the_root_probe_distinguishes_root_from_other_users() -> None:
     probe = is_root()
     assert probe.parse(Result(probe.command, 0, b"root=1\n", b""))
     assert not probe.parse(Result(probe.command, 1, b"", b""))
 
 
 @pytest.mark.parametrize("login", LOGIN_SHELLS)
-def test_why_not_is_told_by_the_nodes_own_answers(login: str) -> None:
+def test_the_reason_for_lacking_root_is_passed_in_the_shells_environment(login: str) -> None:
     """It goes into the environment of what runs there, so that whoever finds something forbidden can say it."""
     shell = without_root(not_enough("docker", "it's `denied`!\nby $(policy)"))
     told = subprocess.run([login, "-c", " ".join(shell.words)], input=WHO.encode(), capture_output=True, check=True)
@@ -182,12 +182,12 @@ def test_why_not_is_told_by_the_nodes_own_answers(login: str) -> None:
     assert plain.stdout.endswith(b"no-engine=\n")
 
 
-def test_the_shells_that_were_there_before() -> None:
+def test_the_plain_and_sudo_shells_use_no_container_runtime() -> None:
     assert (" ".join(PLAIN.words), PLAIN.sudo, PLAIN.engine) == ("sh", False, "")
     assert (" ".join(SUDO.words), SUDO.sudo, SUDO.engine) == ("env LC_ALL=C sudo -n sh", True, "")
 
 
-def test_what_lends_us_its_rights_is_never_an_etcd() -> None:
+def test_the_root_helper_container_is_never_listed_as_etcd() -> None:
     """It may have etcd's own image."""
     helper = {"Name": "/fleetrecover-1", "Config": {"Image": "etcd", "Labels": {HELPER_LABEL: "root"}}}
     etcd = {"Name": "/etcd", "Config": {"Image": "etcd", "Labels": None}}
@@ -195,7 +195,7 @@ def test_what_lends_us_its_rights_is_never_an_etcd() -> None:
     assert probe.parse(Result(Command("x", ""), 0, json.dumps([helper, etcd]).encode(), b"")) == (etcd,)
 
 
-def test_what_the_kernel_runs_is_running_whatever_its_engine_says() -> None:
+def test_a_container_with_a_live_process_is_running_whatever_docker_reports() -> None:
     """Else a cluster that serves is called lost, and reset."""
 
     def told(status: str, runs: str) -> object:
@@ -208,5 +208,5 @@ def test_what_the_kernel_runs_is_running_whatever_its_engine_says() -> None:
     assert told("restarting", "a ") == {"Status": "restarting", "ExitCode": 128}
 
 
-def test_of_a_long_complaint_only_the_beginning_goes_on_every_command_line() -> None:
+def test_a_long_reason_for_lacking_root_is_truncated() -> None:
     assert without_root("x" * 5000) == without_root("x" * 300) != without_root("x" * 299)

@@ -47,7 +47,7 @@ def test_any_answer_is_a_value_or_a_format_error(name: str) -> None:
 
 
 @pytest.mark.long
-def test_any_inspect_is_a_container_or_an_error_of_ours() -> None:
+def test_any_inspect_output_gives_a_container_or_a_handled_error() -> None:
     rng = random.Random(f"{SEED} inspect")
     sound = {"Id": "a", "Name": "/etcd", "Config": {"Image": "etcd", "Cmd": ["etcd"]}, "State": {}, "HostConfig": {}}
     for _ in range(1500):
@@ -86,7 +86,7 @@ def test_a_listing_that_cannot_be_read_is_a_format_error(what: str) -> None:
 
 
 @pytest.mark.parametrize("what", ODD_KEEPS)
-def test_an_odd_file_of_a_run_is_that_runs_problem(what: str) -> None:
+def test_a_malformed_run_file_affects_only_that_run(what: str) -> None:
     """The listing is read all the same: the other runs, the hold and the data do not depend on it."""
     probe = probes.data_listing("/d")
     found = probe.parse(answer(probe, f"real=/d\nkeep=/d.fleetrecover/r1\n{ODD_KEEPS[what]}\n".encode()))
@@ -97,7 +97,7 @@ def test_an_odd_file_of_a_run_is_that_runs_problem(what: str) -> None:
     assert not keep.policies
 
 
-def test_an_odd_hold_is_a_hold() -> None:
+def test_an_unreadable_lock_record_still_counts_as_a_lock() -> None:
     """A record that cannot be read still means that somebody holds the node."""
     for text in ("{}", '{"pid": 1e999}', "[]", '{"token":"t","run":"r","who":"w","host":"h","pid":[],"since":"s"}'):
         probe = probes.data_listing("/d")
@@ -121,19 +121,19 @@ SMALL: dict[str, tuple[Probe[Any], bytes]] = {
 
 
 @pytest.mark.parametrize("what", SMALL)
-def test_a_small_odd_answer_names_the_probe_or_its_source(what: str) -> None:
+def test_a_format_error_names_the_probe_or_its_source(what: str) -> None:
     probe, text = SMALL[what]
     with pytest.raises(FormatError) as caught:
         probe.parse(answer(probe, text))
     assert caught.value.source
 
 
-def test_a_digit_of_another_script_is_no_time() -> None:
+def test_a_non_ascii_digit_is_not_parsed_as_a_time() -> None:
     probe = evidence.signs("/d")
     assert probe.parse(answer(probe, "² x\n".encode())) == ()
 
 
-def test_a_fault_of_ours_is_seen_in_the_message() -> None:
+def test_a_parser_bug_is_named_in_the_format_error() -> None:
     def broken(_: Any) -> None:
         raise ZeroDivisionError("a fault of ours")
 

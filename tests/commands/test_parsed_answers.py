@@ -20,7 +20,7 @@ def meant(probe: Probe[T], said: str) -> T:
 
 
 @pytest.mark.parametrize(("said", "image"), [('[{"Id": "sha256:a"}]', "sha256:a"), ("[{}]", None), ("[]", None)])
-def test_an_image_is_there_only_with_an_id(said: str, image: str | None) -> None:
+def test_an_image_counts_as_present_only_if_its_id_is_returned(said: str, image: str | None) -> None:
     assert meant(containers.has_image("docker", "etcd"), said) == image
 
 
@@ -41,28 +41,28 @@ def test_a_garbled_certificate_is_not_pieced_together() -> None:
 
 
 @pytest.mark.parametrize("noise", ["Welcome", "", "OPTIONS=--level=debug"])
-def test_an_offer_is_understood_among_other_lines(noise: str) -> None:
+def test_the_root_access_response_is_parsed_despite_noise(noise: str) -> None:
     assert meant(login_shell.engine_offer("docker"), f"{noise}\nroot=1\n").root
 
 
-def test_a_bare_word_does_not_take_back_a_value() -> None:
+def test_a_key_without_a_value_does_not_override_an_earlier_value() -> None:
     assert meant(probes.machine(), "hostname=n1\nhostname\n").hostname == "n1"
 
 
 @pytest.mark.parametrize("head", ["units\n", "LANG=C\nunits\n", "units\nId\n", "units\nExecStart=\n"])
-def test_a_unit_is_understood_among_lines_that_say_nothing_of_it(head: str) -> None:
+def test_a_unit_is_parsed_despite_unrelated_lines(head: str) -> None:
     plain = "Id=etcd.service\nExecStart=docker start etcd\n"
     [unit] = meant(supervisors.starters(), head + plain)
     assert unit.name == "etcd.service"
     assert (unit,) == meant(supervisors.starters(), f"units\n{plain}")
 
 
-def test_a_segment_of_nothing_but_zeros_comes_as_no_bytes() -> None:
+def test_an_all_zero_segment_is_returned_as_empty() -> None:
     probe = probes.wal_file("/d/0.wal")
     assert probe.parse(Result(probe.command, 0, b"", b"4096 0 plain\n")) == b""
 
 
-def test_every_service_is_listed_from_the_first_on() -> None:
+def test_the_service_listing_includes_the_first_service() -> None:
     said = "instance=a.service\nname=a\ninstance=b.service\nname=b\n"
     assert meant(services.listing("etcd"), said) == ("a.service\nname=a\n", "b.service\nname=b\n")
 
@@ -75,10 +75,10 @@ def test_every_service_is_listed_from_the_first_on() -> None:
         ("", None),
     ],
 )
-def test_a_service_is_there_whether_its_status_is_told_or_not(said: str, state: tuple[str, str, str] | None) -> None:
+def test_a_service_is_parsed_with_or_without_its_status(said: str, state: tuple[str, str, str] | None) -> None:
     assert meant(services.state("etcd"), said) == state
 
 
 @pytest.mark.parametrize("end", ["", "\n", "\n\n"])
-def test_a_hash_may_come_without_a_checksum_behind_it(end: str) -> None:
+def test_a_snapshot_digest_is_parsed_without_a_trailing_checksum(end: str) -> None:
     assert meant(snapshots.digest("/s.db", 4096), "a" * 64 + end) == snapshots.Digest("a" * 64, "")

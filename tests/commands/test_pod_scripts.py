@@ -86,7 +86,7 @@ def world(shell: list[str], tmp_path: Path) -> Iterator[World]:
     made.etcd.wait()
 
 
-def test_which_engine_it_is_says_the_kubelet(shell: list[str], tmp_path: Path, world: World) -> None:
+def test_the_kubelets_settings_decide_the_container_runtime(shell: list[str], tmp_path: Path, world: World) -> None:
     """containerd's `ctr` is there as well, as where docker lies beside CRI-O."""
     assert world.ask(pods.version().command).stdout == b"CRI-O 1.33.4\n"
     settings = tmp_path / "kubelet/config.yaml"
@@ -136,7 +136,7 @@ def test_on_docker_a_fence_restarts_the_kubelet_even_if_etcd_is_down_for_the_mom
     assert (tmp_path / "systemctl").read_text() == "stop kubelet\nstart kubelet\n"
 
 
-def test_without_podman_it_says_so(shell: list[str], tmp_path: Path, world: World) -> None:
+def test_the_crio_version_reports_a_missing_podman(shell: list[str], tmp_path: Path, world: World) -> None:
     for name in ("sed", "grep", "tail"):
         (tmp_path / "bin" / name).symlink_to(shutil.which(name) or name)
     (tmp_path / "bin/podman").unlink()
@@ -145,14 +145,18 @@ def test_without_podman_it_says_so(shell: list[str], tmp_path: Path, world: Worl
     assert said.stdout.decode() == f"CRI-O 1.33.4{pods.NO_PODMAN}\n"
 
 
-def test_one_that_does_not_answer_runs_not_nothing(shell: list[str], tmp_path: Path, world: World) -> None:
+def test_an_unresponsive_crio_is_an_error_and_not_an_empty_listing(
+    shell: list[str], tmp_path: Path, world: World
+) -> None:
     (tmp_path / "mute").touch()
     for command in (pods.version().command, pods.listing().command, pods.fence("1", "etcd", "kept").command):
         done = world.ask(command)
         assert done.returncode != 0 and b"crio.sock" in done.stderr, command.name
 
 
-def test_the_kubelets_etcd_and_ours(shell: list[str], tmp_path: Path, world: World) -> None:
+def test_the_listing_includes_kubelet_pods_and_pods_run_by_podman(
+    shell: list[str], tmp_path: Path, world: World
+) -> None:
     """A manifest of ours that lies aside is what podman runs under its name."""
     (tmp_path / "manifests.fleetrecover").mkdir()
     (tmp_path / "manifests.fleetrecover/copy.yaml").write_text("image: etcd\n")
@@ -166,7 +170,7 @@ def test_the_kubelets_etcd_and_ours(shell: list[str], tmp_path: Path, world: Wor
     assert {(row["engine"], row["pods"], row["kubelet"]) for row in rows.values()} == {(pods.CRIO, True, False)}
 
 
-def test_a_fenced_one_has_ended(shell: list[str], tmp_path: Path, world: World) -> None:
+def test_a_fence_stops_the_pod_and_moves_its_manifest_away(shell: list[str], tmp_path: Path, world: World) -> None:
     listed = world.ask(pods.listing().command).stdout.decode().splitlines()[1].split()
     done = world.ask(pods.fence(listed[3], "etcd", "etcd.kept").command)
     assert done.returncode == 0, done.stderr
@@ -174,7 +178,7 @@ def test_a_fenced_one_has_ended(shell: list[str], tmp_path: Path, world: World) 
     assert [each.name for each in (tmp_path / "manifests.fleetrecover").iterdir()] == ["etcd.kept.yaml"]
 
 
-def test_ours_is_run_by_podman(shell: list[str], tmp_path: Path, world: World) -> None:
+def test_on_crio_a_temporary_pod_is_run_by_podman(shell: list[str], tmp_path: Path, world: World) -> None:
     """From the image that is there, its environment over a pipe."""
     action = pods.run("copy", "kind: Pod\n", "etcd:1", ["by-ctr"], ["--name=copy", "etcd:1", "a b"], ["A=b c"], "shown")
     done = world.ask(action.command)
@@ -184,7 +188,7 @@ def test_ours_is_run_by_podman(shell: list[str], tmp_path: Path, world: World) -
     assert (tmp_path / "given").read_text() == "A=b c\n"
 
 
-def test_one_that_cannot_be_run_is_not_taken_to_have_ended(shell: list[str], tmp_path: Path, world: World) -> None:
+def test_a_pod_that_fails_to_start_leaves_no_manifest(shell: list[str], tmp_path: Path, world: World) -> None:
     """The manifest that lies aside would pass for it."""
     (tmp_path / "broken").touch()
     done = world.ask(pods.run("copy", "kind: Pod\n", "etcd:1", ["by-ctr"], ["etcd:1"], [], "shown").command)
@@ -199,7 +203,7 @@ def test_an_image_that_is_gone_is_named(shell: list[str], tmp_path: Path, world:
     assert not (tmp_path / "manifests.fleetrecover").exists()
 
 
-def test_a_program_inside(shell: list[str], tmp_path: Path, world: World) -> None:
+def test_a_program_is_run_in_the_pods_namespaces_with_nsenter(shell: list[str], tmp_path: Path, world: World) -> None:
     if shell[0] == "busybox":
         pytest.skip("it has an nsenter of its own")
     for name, pid in (("etcd", str(world.etcd.pid)), (pods.OWN, str(world.etcd.pid)), ("copy", "77")):
@@ -210,7 +214,7 @@ def test_a_program_inside(shell: list[str], tmp_path: Path, world: World) -> Non
         assert done.stdout.decode() == f"-t {pid} -m -n -r -- etcdctl x y\n", done.stderr
 
 
-def test_images(shell: list[str], tmp_path: Path, world: World) -> None:
+def test_a_loaded_image_must_be_present_under_its_name(shell: list[str], tmp_path: Path, world: World) -> None:
     assert world.ask(pods.has_image("etcd:1").command).stdout == b"48a8\n"
     assert world.ask(pods.has_image("etcd:2").command).stdout == b""
     assert world.ask(pods.load_image("etcd:1").command).returncode == 0

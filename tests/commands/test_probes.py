@@ -14,7 +14,7 @@ PIN = {"run": "r1", "cluster": "c", "survivor": "n1", "started": "2026-01-01T00:
 HOLDER = {"token": "t", "run": "r1", "who": "op", "host": "bastion", "pid": 7, "since": "2026-01-01T00:00:00+00:00"}
 
 
-def test_the_data_themselves() -> None:
+def test_the_listing_gives_the_path_size_and_free_space_of_the_data() -> None:
     found = parse_listing("/link", f"{DATA}symlink=1\nother=lost+found\nother=x=y\nfile=12 /d/member/wal/0.wal\n")
     data = found.data
     assert (data.path, data.real, data.exists, data.has_member, data.symlink) == ("/link", "/d", True, True, True)
@@ -24,26 +24,26 @@ def test_the_data_themselves() -> None:
     assert (found.keeps, found.hold) == ((), None)
 
 
-def test_runs_keep_inside_a_mount_point() -> None:
+def test_backups_are_stored_inside_a_data_directory_that_is_a_mount_point() -> None:
     """Beside it is another filesystem, to which nothing could be renamed."""
     assert parse_listing("/d", f"{DATA}mount=1\n").data.keep_root == "/d/.fleetrecover"
 
 
 @pytest.mark.parametrize("said", ["", "exists=1\n", "real=d\n", "real=\n"])
-def test_no_listing_is_no_empty_one(said: str) -> None:
+def test_a_missing_listing_is_a_format_error(said: str) -> None:
     with pytest.raises(FormatError, match="for the real path of /d"):
         parse_listing("/d", said)
 
 
 @pytest.mark.parametrize("word", ["walfile", "astray"])
-def test_a_wal_of_its_own_is_read_where_it_lies(word: str) -> None:
+def test_a_separate_wal_directory_is_listed_in_place_of_member_wal(word: str) -> None:
     said = f"{DATA}wal=/w\nwalsize=50\nfile=1 /d/member/wal/0.wal\nfile=2 /d/member/snap/db\n{word}=3 /w/0.wal\n"
     found = parse_listing("/d", said)
     assert [file.path for file in found.files] == ["/d/member/snap/db", "/w/0.wal"]
     assert (found.data.size, found.data.wal_size) == (150 << 10, 50 << 10)
 
 
-def test_what_is_said_of_a_run_is_that_runs() -> None:
+def test_listing_lines_are_attributed_to_their_run_or_to_the_data() -> None:
     """The lines after `keep=` are of that directory, and those that no run can have are of the data."""
     said = (
         f"{DATA}keep=/d.fleetrecover/r1\npin={json.dumps(PIN)}\npart=original\npart=containers.json\nkeepsize=10\n"
@@ -61,17 +61,17 @@ def test_what_is_said_of_a_run_is_that_runs() -> None:
     assert found.data.filesystem == "xfs"
 
 
-def test_a_container_without_an_id_is_none_of_those_before_the_run() -> None:
+def test_a_recorded_container_without_an_id_is_ignored() -> None:
     before = [{"Name": "/odd"}, {"Id": "c1", "Name": "/etcd", "State": {"Status": "running"}}]
     [keep] = parse_listing("/d", f"{DATA}keep=/d.fleetrecover/r1\nbefore={json.dumps(before)}\n").keeps
     assert (keep.names, keep.ran, keep.problem) == ({"c1": "etcd"}, frozenset({"c1"}), None)
 
 
-def test_a_runs_words_without_a_run_are_nobodys() -> None:
+def test_run_lines_without_a_run_directory_are_ignored() -> None:
     assert parse_listing("/d", f"{DATA}part=original\npin={{}}\n").keeps == ()
 
 
-def test_a_pin_that_cannot_be_read_is_said_of_its_run() -> None:
+def test_an_unreadable_manifest_is_reported_for_its_run() -> None:
     [keep] = parse_listing("/d", f"{DATA}keep=/d.fleetrecover/r1\npin=[]\n").keeps
     assert keep.pin is None
     assert keep.problem is not None
@@ -81,7 +81,7 @@ def test_a_pin_that_cannot_be_read_is_said_of_its_run() -> None:
         parse_proof("null")
 
 
-def test_who_holds_the_node() -> None:
+def test_the_listing_gives_the_lock_holder_and_heartbeat() -> None:
     held = parse_listing("/d", f"{DATA}hold={json.dumps(HOLDER)}\nbeat=3\n").hold
     assert held is not None
     assert (held.run, held.pid, held.beat) == ("r1", 7, "3")
@@ -100,19 +100,19 @@ def test_who_holds_the_node() -> None:
         ("mount=1\nunwritable=/srv/\nwalunwritable=/fast", "/fast"),
     ],
 )
-def test_a_directory_that_may_not_be_written_counts_where_we_would_write_in_it(said: str, unwritable: str) -> None:
+def test_an_unwritable_directory_is_reported_only_if_a_run_would_write_to_it(said: str, unwritable: str) -> None:
     assert parse_listing("/srv/d", f"real=/srv/d\n{said}\n").data.unwritable == unwritable
 
 
 @pytest.mark.parametrize(("place", "ours"), [("/big", True), ("../big", False)])
-def test_a_relative_link_to_an_original_is_not_of_our_making(place: str, ours: bool) -> None:
+def test_a_relative_symlink_to_a_backup_is_ignored(place: str, ours: bool) -> None:
     run = "r20260101T000000Z-abcd"
     link = f"{place}/{run}/original"
     [keep] = parse_listing("/d", f"real=/d\nkeep=/d.fleetrecover/{run}\nelsewhere={link}\n").keeps
     assert keep.elsewhere == (link if ours else None)
 
 
-def test_the_pin_of_a_restore_tells_what_was_restored() -> None:
+def test_a_restore_manifest_gives_the_restored_revision_and_members() -> None:
     pin = {"run": "r1", "cluster": "c", "survivor": "n1", "started": "", "kind": "restore"}
     restored = {"revision": 40, "index": 50, "voters": [1, 2], "raised": 1000, "cluster": 9, "members": [7, 8]}
     found = parse_pin(json.dumps({**pin, "restored": restored})).restored

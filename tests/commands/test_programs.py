@@ -15,13 +15,13 @@ from tests.commands.shells import program, run
 @pytest.mark.parametrize(
     ("name", "there"), [("etcd:v3.5.30", True), ("etcd:v3.5.3", False), ("etcd", True), ("other", False)]
 )
-def test_a_program_is_there_in_the_version_that_it_says(tmp_path: Path, name: str, there: bool) -> None:
+def test_a_program_counts_as_present_only_in_the_requested_version(tmp_path: Path, name: str, there: bool) -> None:
     program(tmp_path, "etcd", "echo 'etcd Version: 3.5.30'")
     reference = f"{tmp_path}/{name}"
     assert run(["sh"], programs.has(reference).command).stdout.decode().strip() == (reference if there else "")
 
 
-def test_etcd_is_sent_with_the_tools_that_lie_beside_it(tmp_path: Path) -> None:
+def test_etcd_is_archived_with_the_tools_in_its_directory(tmp_path: Path) -> None:
     for name in ("etcd", "etcdctl", "kubectl"):
         program(tmp_path, name, "true")
     sent = run(["sh"], programs.save(f"{tmp_path}/etcd:v3.5.30")).stdout

@@ -23,22 +23,22 @@ def run(directory: Path, script: str, **how: object) -> tuple[int, str, str, int
 
 
 @pytest.mark.long
-def test_only_what_ended_well_is_told(tmp_path: Path) -> None:
+def test_only_the_output_of_the_successful_attempt_is_printed(tmp_path: Path) -> None:
     script = 'echo "said $n"; echo "why $n" >&2; [ "$n" = 3 ]'
     assert run(tmp_path, script) == (0, "said 3\n", "why 3\n", 3)
 
 
 @pytest.mark.long
-def test_it_ends_with_what_the_last_try_said(tmp_path: Path) -> None:
+def test_exhausted_retries_return_the_last_error_and_exit_code(tmp_path: Path) -> None:
     code, out, said, tries = run(tmp_path, 'echo out; echo "why $n" >&2; exit 4')
     assert (code, out, said) == (4, "", f"why {tries}\n")
     assert tries > 1
 
 
-def test_a_refusal_that_passes_is_waited_for_and_no_other(tmp_path: Path) -> None:
+def test_only_transient_errors_are_retried(tmp_path: Path) -> None:
     script = f'[ "$n" = 2 ] || {{ echo "Error: {REFUSED[0]}" >&2; exit 1; }}; echo "Error: no such member" >&2; exit 1'
     assert run(tmp_path, script, passing=REFUSED) == (1, "", "Error: no such member\n", 2)
 
 
-def test_an_alarm_is_an_answer(tmp_path: Path) -> None:
+def test_an_alarm_is_not_retried(tmp_path: Path) -> None:
     assert run(tmp_path, f"echo 'unhealthy: {ALARMED}: NOSPACE' >&2; exit 1", unless=ALARMED)[3] == 1

@@ -43,7 +43,9 @@ def preallocated(path: Path, pieces: dict[int, bytes]) -> bytes:
 @pytest.mark.parametrize("shell", EACH_SHELL)
 @pytest.mark.parametrize("tool", ["filefrag", "none", "odd words"])
 @pytest.mark.parametrize("kind", WRITTEN)
-def test_all_that_was_written_comes(tmp_path: Path, kind: str, tool: str, shell: list[str]) -> None:
+def test_a_segment_is_transferred_with_all_its_written_bytes(
+    tmp_path: Path, kind: str, tool: str, shell: list[str]
+) -> None:
     segment = tmp_path / "a segment (2 blocks of 1 bytes)"
     content = preallocated(segment, WRITTEN[kind]).rstrip(b"\0")
     stands_in = {

@@ -58,7 +58,7 @@ def test_half_of_a_surrogate_pair_is_refused() -> None:
 @pytest.mark.sampled(first=14)
 @pytest.mark.parametrize("name", ["plain", "with space", "quote'd", "-dash", "täst"])
 @pytest.mark.parametrize("data", [b"", b"text\n", bytes(range(256)) * 30])
-def test_write_file(tmp_path: Path, name: str, data: bytes) -> None:
+def test_write_file_stores_the_content(tmp_path: Path, name: str, data: bytes) -> None:
     target = tmp_path / name
     target.write_bytes(b"old")
     result = sh(shell.write_file(str(target), data, 0o640))
@@ -74,7 +74,7 @@ def test_write_file_with_a_relative_path_that_looks_like_an_option(tmp_path: Pat
     assert (tmp_path / "-rf").read_bytes() == b"x"
 
 
-def test_write_file_that_fails_leaves_what_was(tmp_path: Path) -> None:
+def test_a_failed_write_file_keeps_the_previous_content(tmp_path: Path) -> None:
     target = tmp_path / "dir" / "file"
     assert sh(shell.write_file(str(target), b"x")).returncode != 0
     (tmp_path / "file").write_bytes(b"old")
@@ -84,7 +84,7 @@ def test_write_file_that_fails_leaves_what_was(tmp_path: Path) -> None:
     assert [p.name for p in tmp_path.iterdir()] == ["file"]
 
 
-def test_write_file_refuses_what_is_no_mode() -> None:
+def test_write_file_rejects_an_invalid_mode() -> None:
     with pytest.raises(InputError, match="mode"):
         shell.write_file("/tmp/x", b"", 0o77777)
 
@@ -95,7 +95,7 @@ def test_a_mode_has_twelve_bits() -> None:
         shell.write_file("/f", b"", 0o10000)
 
 
-def test_a_file_without_a_directory_in_its_name_is_flushed_with_the_current_one(tmp_path: Path) -> None:
+def test_a_bare_file_name_is_flushed_with_the_current_directory(tmp_path: Path) -> None:
     script = f"cd {shell.quote(str(tmp_path))} && {shell.write_file('f', b'x')}"
     tools = shells.program(tmp_path / "bin", "sync", 'echo "$@"')
     assert shells.run(["sh"], Command("x", script), tools).stdout == b"-d f.new\n-d .\n"

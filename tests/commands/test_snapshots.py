@@ -50,7 +50,7 @@ def run(shell: list[str], command: Command, sent: bytes | None = None, path: Pat
     return Result(command, done.returncode, done.stdout, done.stderr)
 
 
-def test_a_directory_behind_a_link_with_odd_names(shell: list[str], tmp_path: Path) -> None:
+def test_a_symlinked_snapshot_directory_with_unusual_file_names_is_listed(shell: list[str], tmp_path: Path) -> None:
     """rancher#25410 and windows#119: the directory is a symbolic link, names hold colons; and worse."""
     real = tmp_path / "real place"
     real.mkdir()
@@ -90,7 +90,7 @@ def test_the_checksum_is_checked_on_the_node(shell: list[str], tmp_path: Path, o
     assert run(shell, grown.command).exit_code == 1
 
 
-def test_what_is_received_is_whole_or_not_there(shell: list[str], tmp_path: Path) -> None:
+def test_a_received_snapshot_is_stored_completely_or_not_at_all(shell: list[str], tmp_path: Path) -> None:
     target = tmp_path / "new dir" / "snap:shot.zip"
     data = rke_zip("x", WHOLE)
     digest = hashlib.sha256(data).hexdigest()
@@ -107,7 +107,7 @@ def test_what_is_received_is_whole_or_not_there(shell: list[str], tmp_path: Path
     assert target.read_bytes() == data
 
 
-def test_a_large_database_is_given_the_time_that_it_takes() -> None:
+def test_the_save_timeout_grows_with_the_database_size() -> None:
     """etcdctl's own limit is 5 s where it is only asked something: 1 GB takes longer to save on a busy machine."""
     ctl = Etcdctl(Containers(), "etcd", "https://127.0.0.1:2379")
     inside = commands.save_in_data_dir(ctl, "/data/x", "/var/lib/etcd/x", "/snapshots/x", need=10**9)
@@ -117,7 +117,7 @@ def test_a_large_database_is_given_the_time_that_it_takes() -> None:
         assert action.command.timeout > 1060
 
 
-def test_restored_data_moves_in_once(shell: list[str], tmp_path: Path) -> None:
+def test_restored_data_is_installed_once_and_never_over_existing_data(shell: list[str], tmp_path: Path) -> None:
     data = tmp_path / "etcd"
     data.mkdir()
     paths = RunPaths(str(tmp_path / "etcd.fleetrecover"), "r1")
@@ -191,7 +191,7 @@ class Node:
         return {path.name for path in self.snapshots.iterdir()}
 
 
-def test_it_saves_checks_and_keeps_the_newest_of_its_own(shell: list[str], tmp_path: Path) -> None:
+def test_the_schedule_saves_verifies_and_prunes_only_its_own_snapshots(shell: list[str], tmp_path: Path) -> None:
     node = Node(tmp_path, shell, keep=3)
     first = node.old(1, 2, 3, 4, 5)
     others = {
@@ -217,7 +217,7 @@ def test_it_saves_checks_and_keeps_the_newest_of_its_own(shell: list[str], tmp_p
 
 @pytest.mark.sampled(first=1, every=5)
 @pytest.mark.parametrize("trouble", ["unhealthy", "unsavable", "damaged", "cut", "empty"])
-def test_it_never_removes_while_no_new_one_succeeds(shell: list[str], tmp_path: Path, trouble: str) -> None:
+def test_the_schedule_prunes_nothing_while_saves_fail(shell: list[str], tmp_path: Path, trouble: str) -> None:
     """rancher#36492: good snapshots were pruned after the outage."""
     node = Node(tmp_path, shell, keep=1)
     kept = set(node.old(1, 2, 3, 4))
@@ -239,7 +239,7 @@ def test_it_never_removes_while_no_new_one_succeeds(shell: list[str], tmp_path: 
 
 
 @pytest.mark.sampled(first=0)
-def test_age_never_removes_the_newest(shell: list[str], tmp_path: Path) -> None:
+def test_pruning_by_age_never_removes_the_newest_snapshot(shell: list[str], tmp_path: Path) -> None:
     node = Node(tmp_path, shell, keep=9, keep_for=60)
     for name in node.old(1, 2, 3):
         os.utime(node.snapshots / name, (0, 0))
@@ -253,7 +253,7 @@ def test_age_never_removes_the_newest(shell: list[str], tmp_path: Path) -> None:
 
 
 @pytest.mark.sampled(first=0)
-def test_it_removes_nothing_when_the_cluster_was_emptied(shell: list[str], tmp_path: Path) -> None:
+def test_the_schedule_prunes_nothing_after_the_cluster_was_wiped(shell: list[str], tmp_path: Path) -> None:
     """Its disks were emptied, and etcd serves anew: each good new snapshot would push out one of what there was."""
     node = Node(tmp_path, shell, keep=2)
     (tmp_path / "revision").write_text("50000")
@@ -282,7 +282,9 @@ def test_it_removes_nothing_when_the_cluster_was_emptied(shell: list[str], tmp_p
         ((500, 6 * 10**14 + 520, 3, 510), True),  # wiped after a bump
     ],
 )
-def test_a_bump_counts_as_no_write(tmp_path: Path, revisions: tuple[int, ...], paused: bool) -> None:
+def test_the_schedule_does_not_count_a_revision_bump_as_writes(
+    tmp_path: Path, revisions: tuple[int, ...], paused: bool
+) -> None:
     node = Node(tmp_path, ["sh"], keep=1)
     for revision in revisions:
         (tmp_path / "revision").write_text(str(revision))
@@ -291,7 +293,7 @@ def test_a_bump_counts_as_no_write(tmp_path: Path, revisions: tuple[int, ...], p
 
 
 @pytest.mark.sampled(first=0)
-def test_it_goes_on_where_etcd_does_not_tell_its_revision(shell: list[str], tmp_path: Path) -> None:
+def test_the_schedule_works_if_the_revision_cannot_be_read(shell: list[str], tmp_path: Path) -> None:
     """Who has users and roles asks who we are: a snapshot can be taken all the same, and such a cluster was not emptied."""
     node = Node(tmp_path, shell, keep=2)
     assert node.run() == 0
@@ -300,7 +302,7 @@ def test_it_goes_on_where_etcd_does_not_tell_its_revision(shell: list[str], tmp_
     assert len(node.names) == 2
 
 
-def test_it_waits_until_it_is_due(shell: list[str], tmp_path: Path) -> None:
+def test_the_schedule_saves_only_when_a_snapshot_is_due(shell: list[str], tmp_path: Path) -> None:
     node = Node(tmp_path, shell, keep=9)
     text = Path(node.paths.script).read_text().replace(" every=1 ", " every=3600 ")
     Path(node.paths.script).write_text(text)
@@ -341,7 +343,7 @@ def newest(node: Node) -> str:
 
 @pytest.mark.sampled(first=0, every=4)
 @pytest.mark.parametrize("keep", [1, 2, 6])
-def test_a_clock_that_was_ahead(shell: list[str], tmp_path: Path, keep: int) -> None:
+def test_snapshots_named_with_a_future_time_are_pruned_first(shell: list[str], tmp_path: Path, keep: int) -> None:
     """Names of a time that is yet to come are the oldest: else each new one would be removed as it is written."""
     node = Node(tmp_path, shell, keep=keep)
     ahead = named(node, *(f"2099-01-0{day}T00:00:00Z" for day in range(1, 7)))
@@ -358,7 +360,7 @@ def test_a_clock_that_was_ahead(shell: list[str], tmp_path: Path, keep: int) -> 
         assert node.names == {*written, *first, *ahead[-2:]}, "the ones with the latest names of those that are left"
 
 
-def test_a_time_of_writing_that_is_yet_to_come_counts_as_old(shell: list[str], tmp_path: Path) -> None:
+def test_a_snapshot_with_a_future_mtime_counts_as_old(shell: list[str], tmp_path: Path) -> None:
     node = Node(tmp_path, shell, keep=2)
     good, strange = node.old(2)[0], node.old(1)[0]
     os.utime(node.snapshots / strange, (4_000_000_000, 4_000_000_000))
@@ -367,7 +369,7 @@ def test_a_time_of_writing_that_is_yet_to_come_counts_as_old(shell: list[str], t
 
 
 @pytest.mark.sampled(first=0)
-def test_a_clock_that_has_gone_back(shell: list[str], tmp_path: Path) -> None:
+def test_the_latest_snapshot_survives_a_clock_set_back(shell: list[str], tmp_path: Path) -> None:
     """What was written last is kept, though every name that is there is younger."""
     node = Node(tmp_path, shell, keep=2)
     clock = tmp_path / "clock"
@@ -386,7 +388,7 @@ def test_a_clock_that_has_gone_back(shell: list[str], tmp_path: Path) -> None:
         assert len(node.names) == 2
 
 
-def test_a_clock_that_stands_still(shell: list[str], tmp_path: Path) -> None:
+def test_a_stopped_clock_never_overwrites_a_snapshot(shell: list[str], tmp_path: Path) -> None:
     """An older snapshot is never written over."""
     node = Node(tmp_path, shell, keep=2)
     script = Path(node.paths.script)
@@ -400,7 +402,7 @@ def test_a_clock_that_stands_still(shell: list[str], tmp_path: Path) -> None:
 
 
 @pytest.mark.long
-def test_ages_mean_nothing_right_after_a_jump(shell: list[str], tmp_path: Path) -> None:
+def test_pruning_by_age_is_skipped_right_after_a_clock_jump(shell: list[str], tmp_path: Path) -> None:
     """The clock is suddenly years ahead: by their age all would go at once."""
     node = Node(tmp_path, shell, keep=9, keep_for=3600)
     kept = node.old(1, 2, 3)
@@ -415,7 +417,9 @@ def test_ages_mean_nothing_right_after_a_jump(shell: list[str], tmp_path: Path) 
 
 
 @pytest.mark.parametrize("mark", ["@ENVIRONMENT@", "@TICK@", "@CLI@", "@PREFIX@", "\\1", "\\g<0>", "@DIR@@HOME@"])
-def test_what_looks_like_a_mark_stays_what_it_is(shell: list[str], tmp_path: Path, mark: str) -> None:
+def test_values_that_resemble_template_placeholders_are_not_expanded(
+    shell: list[str], tmp_path: Path, mark: str
+) -> None:
     """Values come from the node's containers: none of them may become part of the script."""
     touched = tmp_path / "touched"
     cli = f"doc ker/{mark}"
@@ -432,7 +436,7 @@ def test_what_looks_like_a_mark_stays_what_it_is(shell: list[str], tmp_path: Pat
     assert not touched.exists()
 
 
-def test_a_snapshot_directory_that_looks_like_a_mark(shell: list[str], tmp_path: Path) -> None:
+def test_a_snapshot_directory_named_like_a_placeholder_is_listed(shell: list[str], tmp_path: Path) -> None:
     (tmp_path / "@MAX@").mkdir()
     (tmp_path / "@MAX@" / "x").write_bytes(WHOLE)
     probe = commands.listing(str(tmp_path / "@MAX@"))
@@ -442,20 +446,20 @@ def test_a_snapshot_directory_that_looks_like_a_mark(shell: list[str], tmp_path:
 @pytest.mark.parametrize(
     ("tls", "told"), [((), ""), (("/ca", "/c", "/k"), "ETCDCTL_CACERT=/ca ETCDCTL_CERT=/c ETCDCTL_KEY=/k ")]
 )
-def test_a_hosts_own_etcdctl_is_told_what_there_is_and_nothing_empty(tls: tuple[str, ...], told: str) -> None:
+def test_the_hosts_etcdctl_gets_no_empty_variables(tls: tuple[str, ...], told: str) -> None:
     ctl = Etcdctl(Containers(), "etcd", "n1:2379", tls)
     text = schedule_script(ON_HOST, ctl, "etcd", "/x", "/x", SchedulePaths("/s"), Schedule(60, 1))
     assert f"env ETCDCTL_ENDPOINTS=n1:2379 ETCDCTL_API=3 {told}etcdctl" in text.replace("'", "")
 
 
 @pytest.mark.parametrize(("every", "pause"), [(1, 1), (30, 30), (3600, 60)])
-def test_the_loop_looks_as_often_as_one_is_due_and_at_least_every_minute(every: int, pause: int) -> None:
+def test_the_loop_wakes_at_the_interval_and_at_least_every_minute(every: int, pause: int) -> None:
     ctl = Etcdctl(Containers(), "etcd", "n1:2379")
     text = schedule_script("docker", ctl, "etcd", "/x", "/x", SchedulePaths("/s"), Schedule(every, 1))
     assert f" tick={pause}\n" in text
 
 
-def test_without_systemd_and_cron_a_loop_is_started_and_its_process_written_down(tmp_path: Path) -> None:
+def test_without_systemd_or_cron_a_loop_is_started_and_its_pid_recorded(tmp_path: Path) -> None:
     paths, started = SchedulePaths(str(tmp_path / "snapshots")), tmp_path / "started"
     install = install_schedule(paths, f'echo "$$ $1" >{started}\n', LOOP, 60).command
     script = install.script.replace("/etc/", f"{tmp_path}/etc/") + "wait\n"

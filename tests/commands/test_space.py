@@ -35,7 +35,7 @@ def df(tmp_path: Path, line: str) -> Path:
 
 
 @pytest.mark.parametrize("line", LINES)
-def test_free_kib_on_every_awk(tmp_path: Path, line: str) -> None:
+def test_free_space_is_parsed_with_every_awk(tmp_path: Path, line: str) -> None:
     said = run(SH, Command("x", free_kib("/d")), df(tmp_path, line))
     assert int(said.stdout) == LINES[line]
     if not shutil.which("busybox"):
@@ -45,18 +45,18 @@ def test_free_kib_on_every_awk(tmp_path: Path, line: str) -> None:
 
 
 @pytest.mark.parametrize("line", ["", "df: /d: Stale file handle", "a b c d"])
-def test_where_it_cannot_be_read_the_check_fails(tmp_path: Path, line: str) -> None:
+def test_the_space_check_fails_if_df_is_unreadable(tmp_path: Path, line: str) -> None:
     script = "\n".join(["set -eu", *unless_free("/d", "1", "exit 69"), "exit 0", ""])
     assert run(SH, Command("x", script), df(tmp_path, line)).returncode == 69
 
 
-def test_the_check_needs_as_much_as_it_says(tmp_path: Path) -> None:
+def test_the_space_check_passes_at_exactly_the_required_size(tmp_path: Path) -> None:
     for need, code in (("600000", 0), ("600001", 69)):
         script = "\n".join(["set -eu", *unless_free("/d", need, "exit 69"), "exit 0", ""])
         assert run(SH, Command("x", script), df(tmp_path, next(iter(LINES)))).returncode == code
 
 
-def test_a_mebibyte_is_left_beside_what_is_written() -> None:
+def test_required_space_includes_a_margin_of_one_mebibyte() -> None:
     assert kib_for(5 << 10) == 5 + 1024
 
 
@@ -72,7 +72,7 @@ def test_a_snapshot_is_saved_where_it_fits_twice(tmp_path: Path, free: int, code
     assert (b"1957221 KiB needed" in done.stderr) is (code != 0)
 
 
-def test_every_script_that_looks_at_free_space_reads_it_there(tmp_path: Path) -> None:
+def test_every_script_reads_free_space_on_a_mount_point_with_a_blank_in_its_name(tmp_path: Path) -> None:
     """A mount point with a blank: the listings tell it, the writes refuse."""
     tools = df(tmp_path, "/dev/sda1 1000000 999990 10 100% /mnt/my disk")
     data = tmp_path / "etcd"
@@ -101,7 +101,7 @@ def test_every_script_that_looks_at_free_space_reads_it_there(tmp_path: Path) ->
         assert b"10 KiB free" in done.stderr
 
 
-def test_nothing_reads_df_in_another_way() -> None:
+def test_only_one_module_parses_df() -> None:
     """One function knows how its line is read."""
     root = Path(actions.__file__).parent
     found = subprocess.run(["grep", "-l", "df -P", "-r", str(root), "--include=*.py"], capture_output=True, check=True)

@@ -136,7 +136,7 @@ def test_only_a_container_that_awaits_its_restart_is_stopped_before_it_is_rename
     assert (world.stop(ASIDE), world.read("containers/abc")) == (code, left)
 
 
-def test_held_it_does_not_start_and_nothing_was_stopped(world: World) -> None:
+def test_holding_a_unit_blocks_its_start_and_stops_nothing(world: World) -> None:
     assert world.hold() == 0
     assert world.told == ["daemon-reload"]
     assert world.conf.read_text().splitlines()[1:] == [
@@ -160,7 +160,7 @@ def test_held_it_does_not_start_and_nothing_was_stopped(world: World) -> None:
         ("failed", "stopped"),
     ],
 )
-def test_what_it_was_is_written_down_once(world: World, state: str, was: str) -> None:
+def test_a_units_original_state_is_recorded_once(world: World, state: str, was: str) -> None:
     """Also where a later run takes it over, and when the unit is stopped long since."""
     world.write("state", state)
     assert world.hold() == 0
@@ -179,7 +179,7 @@ def test_what_it_was_is_written_down_once(world: World, state: str, was: str) ->
     assert not Path(world.paths.root).exists(), "a run that never came further leaves nothing"
 
 
-def test_a_run_that_kept_something_keeps_it_when_another_takes_the_unit_over(world: World) -> None:
+def test_a_run_keeps_its_files_when_another_run_takes_over_the_unit(world: World) -> None:
     assert world.hold() == 0
     Path(world.paths.at("run.json")).write_text("{}")
     assert world.hold(RunPaths(world.paths.keep_root, "r2")) == 0
@@ -187,7 +187,7 @@ def test_a_run_that_kept_something_keeps_it_when_another_takes_the_unit_over(wor
     assert not world.mark.exists()
 
 
-def test_a_systemd_that_does_not_take_the_drop_in_is_not_believed(world: World) -> None:
+def test_a_hold_fails_if_systemd_does_not_load_the_drop_in(world: World) -> None:
     world.write("deaf", "")
     assert world.hold() == units.NOT_HELD
     world.container("abc", "etcd1")
@@ -196,7 +196,7 @@ def test_a_systemd_that_does_not_take_the_drop_in_is_not_believed(world: World) 
 
 
 @pytest.mark.sampled(first=0)
-def test_what_is_starting_is_let_come_up_first(world: World) -> None:
+def test_a_hold_waits_for_an_activating_unit(world: World) -> None:
     """Between its ExecStartPre and its start it still makes a container; then no more."""
     world.write("sub", "start-pre\nstart\nrunning")
     assert world.hold() == 0
@@ -204,14 +204,14 @@ def test_what_is_starting_is_let_come_up_first(world: World) -> None:
 
 
 @pytest.mark.sampled(first=0)
-def test_one_that_is_starting_for_ever_is_refused(world: World) -> None:
+def test_a_unit_stuck_in_activating_is_refused(world: World) -> None:
     world.write("sub", "\n".join(["start"] * 100))
     held = units.hold_unit(world.paths, UNIT)
     brief = replace(held, command=replace(held.command, script=held.command.script.replace("-le 60", "-le 1")))
     assert world.act(brief)[0] == units.STARTING
 
 
-def test_stopped_gently_its_container_renamed_before_that(world: World) -> None:
+def test_the_container_is_renamed_before_its_unit_is_stopped(world: World) -> None:
     """What the unit does to its container when it stops, `docker rm` perhaps, finds none of that name."""
     world.container("abc", "etcd1")
     assert world.hold() == 0
@@ -226,7 +226,7 @@ def test_stopped_gently_its_container_renamed_before_that(world: World) -> None:
     assert sum("rename" in line for line in world.told) == 1
 
 
-def test_a_paused_one_is_woken_so_that_it_can_flush(world: World) -> None:
+def test_a_paused_container_is_unpaused_before_the_stop(world: World) -> None:
     world.container("abc", "etcd1")
     assert world.hold() == 0
     assert world.stop((*ASIDE[:2], True)) == 0
@@ -234,7 +234,7 @@ def test_a_paused_one_is_woken_so_that_it_can_flush(world: World) -> None:
 
 
 @pytest.mark.parametrize("gone", ["drop-in", "mark"])
-def test_one_that_is_not_held_is_not_stopped(world: World, gone: str) -> None:
+def test_a_unit_that_is_not_held_is_not_stopped(world: World, gone: str) -> None:
     """It would come back at once."""
     world.container("abc", "etcd1")
     if gone == "mark":
@@ -245,7 +245,7 @@ def test_one_that_is_not_held_is_not_stopped(world: World, gone: str) -> None:
     assert not any(line.startswith(("stop", "docker")) for line in world.told)
 
 
-def test_one_that_runs_on_and_one_that_made_a_container_meanwhile_are_told(world: World) -> None:
+def test_a_stop_fails_if_the_unit_keeps_running_or_created_a_new_container(world: World) -> None:
     world.container("abc", "etcd1")
     assert world.hold() == 0
     world.write("stubborn", "")
@@ -263,7 +263,7 @@ def test_one_that_runs_on_and_one_that_made_a_container_meanwhile_are_told(world
     }
 
 
-def test_given_back_it_runs_again_and_nothing_is_left(world: World) -> None:
+def test_a_released_unit_runs_again_and_the_hold_leaves_no_files(world: World) -> None:
     world.container("abc", "etcd1")
     assert world.hold() == 0
     assert world.stop() == units.MADE_ANEW  # its container still has the name
@@ -277,7 +277,7 @@ def test_given_back_it_runs_again_and_nothing_is_left(world: World) -> None:
     assert world.release() == (0, "")
 
 
-def test_one_that_starts_what_is_there_is_started_beside_it(world: World) -> None:
+def test_releasing_a_unit_that_only_starts_a_container_keeps_that_container(world: World) -> None:
     world.container("abc", "etcd1")
     assert world.hold() == 0
     world.write("state", "inactive")
@@ -285,7 +285,7 @@ def test_one_that_starts_what_is_there_is_started_beside_it(world: World) -> Non
     assert world.read("containers/abc") == "etcd1 running"
 
 
-def test_one_that_only_starts_a_container_is_left_stopped_where_there_is_none(world: World) -> None:
+def test_a_unit_that_only_starts_a_container_stays_stopped_if_it_is_missing(world: World) -> None:
     """It would only fail, again and again, as it did before."""
     assert world.hold() == 0
     world.write("state", "inactive")
@@ -295,7 +295,7 @@ def test_one_that_only_starts_a_container_is_left_stopped_where_there_is_none(wo
 
 
 @pytest.mark.parametrize("state", ["active", "inactive"])
-def test_a_hold_that_is_taken_back_at_once_leaves_no_trace(world: World, state: str) -> None:
+def test_a_hold_that_is_released_immediately_leaves_no_trace(world: World, state: str) -> None:
     """Neither a start nor a stop, nor a file."""
     world.write("state", state)
     assert world.hold() == 0
@@ -306,7 +306,7 @@ def test_a_hold_that_is_taken_back_at_once_leaves_no_trace(world: World, state: 
     assert not world.conf.parent.exists()
 
 
-def test_what_does_not_start_is_told_and_what_it_was_stays_known(world: World) -> None:
+def test_a_release_whose_start_fails_is_reported_and_can_be_repeated(world: World) -> None:
     assert world.hold() == 0
     world.write("state", "inactive")
     world.write("broken", "")
@@ -316,7 +316,7 @@ def test_what_does_not_start_is_told_and_what_it_was_stays_known(world: World) -
     assert world.release() == (0, units.STARTED)
 
 
-def test_a_hold_that_another_run_has_left_is_given_back_whole(world: World) -> None:
+def test_a_hold_left_by_another_run_is_fully_released(world: World) -> None:
     assert world.hold(RunPaths(world.paths.keep_root, "r0")) == 0
     world.write("state", "inactive")
     assert world.release() == (0, units.STARTED)
@@ -347,7 +347,7 @@ def seen(shell: list[str], root: Path, settings: Path) -> tuple[Supervisor, ...]
     return probe.parse(Result(probe.command, done.returncode, done.stdout, done.stderr))
 
 
-def test_a_unit_is_seen_with_its_script_and_who_holds_it(world: World, shell: list[str], tmp_path: Path) -> None:
+def test_the_probe_reports_a_units_script_and_hold(world: World, shell: list[str], tmp_path: Path) -> None:
     settings = world.root / "settings"
     [free] = [each for each in seen(shell, tmp_path, settings) if each.name == UNIT]
     assert (free.service, free.settings, free.held_by, free.to_run) == ("simple", True, "", False)
@@ -361,7 +361,7 @@ def test_a_unit_is_seen_with_its_script_and_who_holds_it(world: World, shell: li
 
 
 @pytest.mark.parametrize(("seen", "code"), [("abc", 0), ("another", units.MADE_ANEW)])
-def test_a_container_that_is_being_destroyed_is_waited_for_and_no_other(world: World, seen: str, code: int) -> None:
+def test_a_stop_waits_only_for_a_container_that_is_being_removed(world: World, seen: str, code: int) -> None:
     assert world.hold() == 0
     once = f'[ ! -e "$WORLD/gone" ] && : >"$WORLD/gone" && echo {seen}'
     program(world.tools, "docker", f"case $* in *.Id*) {once} ;; *) echo /etcd1 ;; esac")
@@ -369,7 +369,7 @@ def test_a_container_that_is_being_destroyed_is_waited_for_and_no_other(world: W
     assert world.stop(("abc", "etcd1", False)) == code
 
 
-def test_a_unit_of_which_no_container_is_named_is_started_as_it_was(world: World) -> None:
+def test_a_unit_without_a_named_container_is_started_on_release(world: World) -> None:
     assert world.hold() == 0
     world.write("state", "inactive")
     assert world.act(units.release_unit("docker", world.paths, UNIT, "", remakes=False)) == (0, units.STARTED)

@@ -24,7 +24,7 @@ NOW = Dependent("apiserver", "id", "running", "always", "2026-01-02", 0)
         (replace(NOW, state="exited"), NOW, False),
     ],
 )
-def test_what_was_started_anew_meanwhile_has_not_stayed(now: Dependent, before: Dependent | None, stayed: bool) -> None:
+def test_a_dependent_that_restarted_has_not_stayed_up(now: Dependent, before: Dependent | None, stayed: bool) -> None:
     assert now.stayed_since(before) is stayed
 
 
@@ -32,17 +32,17 @@ def test_what_was_started_anew_meanwhile_has_not_stayed(now: Dependent, before: 
     ("state", "runs"),
     [("running", True), ("restarting", True), ("paused", True), ("exited", False), ("created", False)],
 )
-def test_what_would_run_by_itself_in_a_moment_runs(state: str, runs: bool) -> None:
+def test_a_dependent_about_to_restart_counts_as_running(state: str, runs: bool) -> None:
     assert replace(NOW, state=state).running is runs
 
 
-def test_a_node_without_data_has_a_place_for_a_run_all_the_same() -> None:
+def test_a_node_without_data_gets_the_default_run_directory() -> None:
     """Also where it is not known which directory is etcd's."""
     assert RunPaths.of(None, "r1").root == "/var/lib/etcd.fleetrecover/r1"
     there = DataDir("/d", "/srv/d", True, True, "/srv/d.fleetrecover", wal="/fast/wal")
     assert RunPaths.of(there, "r1") == RunPaths("/srv/d.fleetrecover", "r1", "/fast/wal")
 
 
-def test_the_file_of_a_manifest_keeps_an_ending_that_it_has() -> None:
+def test_a_manifest_file_name_keeps_a_known_extension() -> None:
     names = ("etcd", "etcd.yml", "etcd.json", "etcd.manifest", "etcd.yaml.bak", "my.etcd")
     assert [pods.file_of(name) for name in names] == ["etcd.yaml", *names[1:5], "my.etcd.yaml"]

@@ -121,7 +121,7 @@ def place(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Place]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("place", ["beside", "inside", "another filesystem"], indirect=True)
-def test_a_move_that_is_killed_anywhere(place: Place) -> None:
+def test_a_backup_killed_at_any_point_can_be_finished_or_undone(place: Place) -> None:
     """Whole or not at all to whoever looks; given again it ends; what starts an etcd, or undo, puts all back before."""
     move = actions.move_aside(Containers("true").quiet, place.paths, str(place.data))
     for stop in range(1, MOST):
@@ -144,7 +144,7 @@ def test_a_move_that_is_killed_anywhere(place: Place) -> None:
 
 
 @pytest.mark.parametrize("place", [pytest.param("another filesystem", marks=pytest.mark.slow)], indirect=True)
-def test_undo_that_is_killed_anywhere_after_the_copy_was_adopted(place: Place) -> None:
+def test_an_undo_killed_at_any_point_still_restores_data_and_wal(place: Place) -> None:
     """Byte for byte as it was, whenever and however often; what was in place is withdrawn, with its log."""
     back = actions.put_data_back(Containers("true").quiet, place.paths, str(place.data))
     for stop in range(1, MOST):
@@ -170,7 +170,7 @@ def test_undo_that_is_killed_anywhere_after_the_copy_was_adopted(place: Place) -
 
 @pytest.mark.slow
 @pytest.mark.parametrize("place", ["inside"], indirect=True)
-def test_an_adoption_that_is_killed_anywhere(place: Place) -> None:
+def test_an_installation_killed_at_any_point_can_be_finished(place: Place) -> None:
     """The copy's log comes to its own place before its data; nothing of it stays in `member`."""
     adopt = actions.adopt(place.paths, str(place.data))
     for stop in range(1, MOST):
@@ -192,7 +192,7 @@ def test_an_adoption_that_is_killed_anywhere(place: Place) -> None:
     assert stop > 8
 
 
-def test_undo_before_the_adoption_has_ended(place: Place) -> None:
+def test_undo_of_a_half_installed_copy_restores_the_original(place: Place) -> None:
     """The copy's log alone is in place: it is taken out like all that is ours."""
     place.copied()
     lines = "\n".join(["set -eu", *wal_dir.put(place.paths, "reset")])
@@ -203,7 +203,7 @@ def test_undo_before_the_adoption_has_ended(place: Place) -> None:
 
 
 @pytest.mark.parametrize("place", [pytest.param("another filesystem", marks=pytest.mark.slow)], indirect=True)
-def test_work_dir_takes_the_data_and_the_log_is_kept_beside_itself(place: Place) -> None:
+def test_with_a_work_dir_the_wal_is_backed_up_beside_its_own_directory(place: Place) -> None:
     """With --work-dir, killed anywhere: the copy to be worked on is in one piece, and undo gives everything back."""
     keep = actions.keep_elsewhere(
         Containers("true").quiet, place.paths, str(place.data), work=str(place.root / "spare"), need=1
@@ -235,7 +235,7 @@ def test_work_dir_takes_the_data_and_the_log_is_kept_beside_itself(place: Place)
 
 @pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("shell", EACH_SHELL)
-def test_in_every_shell(place: Place, shell: list[str]) -> None:
+def test_the_separate_wal_scripts_work_in_every_shell(place: Place, shell: list[str]) -> None:
     """All of it, one after the other."""
     spare = place.root / "spare"
     spare.mkdir()
@@ -259,7 +259,7 @@ def test_in_every_shell(place: Place, shell: list[str]) -> None:
         Path(place.paths.root).mkdir(mode=0o700, parents=True)
 
 
-def test_work_dir_after_the_adoption(place: Place) -> None:
+def test_undo_with_a_work_dir_withdraws_the_installed_data_and_wal(place: Place) -> None:
     """What the run had put in place is withdrawn, data and log, and is found there."""
     (place.root / "spare").mkdir()
     work = str(place.root / "spare")
@@ -276,7 +276,7 @@ def test_work_dir_after_the_adoption(place: Place) -> None:
     assert (Path(place.paths.wal_link("withdrawn")) / "2.wal").read_text() == "written by the reset"
 
 
-def test_a_node_that_has_a_log_and_no_data(place: Place) -> None:
+def test_a_wal_without_a_data_directory_is_backed_up_and_restored(place: Place) -> None:
     """A log alone is data, too: it is moved out of a new member's way, and given back."""
     shutil.rmtree(place.data / "member")
     before = place.picture()
@@ -294,7 +294,7 @@ def test_a_node_that_has_a_log_and_no_data(place: Place) -> None:
     assert place.picture() == before
 
 
-def test_what_somebody_else_has_begun_is_not_run_over(place: Place) -> None:
+def test_a_wal_created_after_an_interruption_is_not_overwritten(place: Place) -> None:
     """Parted by an interruption, and then somebody started an etcd, which has begun a log: refused, nothing is lost."""
     move = actions.move_aside(Containers("true").quiet, place.paths, str(place.data))
     stop = next(n for n in range(1, MOST) if place.ended(move, n) or not place.wal.exists())
@@ -307,7 +307,7 @@ def test_what_somebody_else_has_begun_is_not_run_over(place: Place) -> None:
     assert (Path(place.paths.wal_at("original")) / "0.wal").read_text() == "the log"
 
 
-def test_a_container_that_runs_on_the_log_alone_is_seen(place: Place) -> None:
+def test_a_running_container_that_mounts_only_the_wal_blocks_the_move(place: Place) -> None:
     """Neither moved nor put back under it."""
     docker = str(place.root / "engine" / "docker")
     for source in (place.wal.parent, place.wal, place.wal / "0.wal"):
@@ -323,7 +323,7 @@ def test_a_container_that_runs_on_the_log_alone_is_seen(place: Place) -> None:
     assert place.run(actions.move_aside(Containers(docker).quiet, place.paths, str(place.data))) == 0
 
 
-def test_a_link_or_somebody_elses_directory_is_not_used(place: Place) -> None:
+def test_a_symlink_as_wal_backup_directory_is_refused(place: Place) -> None:
     """Whoever may write beside the WAL could put one there for us to move it into."""
     (place.root / "trap").mkdir()
     Path(place.paths.wal_keep_root).symlink_to(place.root / "trap")
@@ -331,7 +331,7 @@ def test_a_link_or_somebody_elses_directory_is_not_used(place: Place) -> None:
     assert place.picture() == place.before and list((place.root / "trap").iterdir()) == []
 
 
-def test_clean_removes_no_directory_that_a_link_of_somebody_names(place: Place) -> None:
+def test_clean_does_not_follow_a_foreign_symlink(place: Place) -> None:
     """Only one that bears the run's name."""
     precious = place.root / "precious" / "original"
     precious.mkdir(parents=True)
@@ -341,7 +341,7 @@ def test_clean_removes_no_directory_that_a_link_of_somebody_names(place: Place) 
     assert precious.is_dir()
 
 
-def test_clean_that_is_killed_parts_nothing(place: Place) -> None:
+def test_a_killed_clean_does_not_affect_the_live_data_and_wal(place: Place) -> None:
     """A finished run's log that outlives its data for a moment is not taken for one astray."""
     place.copied()
     assert place.run(actions.adopt(place.paths, str(place.data))) == 0
@@ -355,7 +355,7 @@ def test_clean_that_is_killed_parts_nothing(place: Place) -> None:
             break
 
 
-def test_where_no_container_tells_of_it_any_more(place: Place) -> None:
+def test_without_a_container_the_wal_is_found_by_the_runs_symlink(place: Place) -> None:
     """The run's own link says where the WAL was, and the listing goes by it."""
     assert place.run(actions.move_aside(Containers("true").quiet, place.paths, str(place.data))) == 0
     assert place.seen("").data.wal == str(place.wal)
@@ -366,7 +366,7 @@ def test_where_no_container_tells_of_it_any_more(place: Place) -> None:
 
 @pytest.mark.parametrize("place", ["beside"], indirect=True)
 @pytest.mark.slow
-def test_a_restore_puts_the_log_in_its_place(place: Place) -> None:
+def test_a_restore_installs_the_wal_in_its_separate_directory(place: Place) -> None:
     """A snapshot is restored into one directory; killed anywhere, it comes to its two places."""
     adopt = adopt_restored(place.paths, str(place.data))
     for stop in range(1, MOST):
@@ -387,7 +387,7 @@ def test_a_restore_puts_the_log_in_its_place(place: Place) -> None:
             break
 
 
-def test_a_trial_copies_the_log_into_its_copy(place: Place) -> None:
+def test_a_trial_copies_the_separate_wal_and_leaves_the_original(place: Place) -> None:
     """One directory, the data untouched; a stale log in `member` is not this etcd's."""
     (place.data / "member" / "wal").mkdir()
     (place.data / "member" / "wal" / "0.wal").write_text("stale")
@@ -400,7 +400,7 @@ def test_a_trial_copies_the_log_into_its_copy(place: Place) -> None:
     assert {p.name: p.read_text() for p in copy.rglob("*") if p.is_file()} == WHOLE
 
 
-def test_no_space_for_the_log_where_it_belongs(place: Place) -> None:
+def test_a_full_wal_filesystem_stops_the_installation(place: Place) -> None:
     """It is looked at on its own filesystem, before anything is put there."""
     place.copied()
     program(place.tools, "df", "echo h; echo none 100 100 0 100% /")
@@ -408,7 +408,7 @@ def test_no_space_for_the_log_where_it_belongs(place: Place) -> None:
     assert not place.wal.exists() and (Path(place.paths.at("reset")) / "member" / "wal" / "2.wal").exists()
 
 
-def test_what_was_parted_for_one_part_is_moved_whole_for_another(place: Place) -> None:
+def test_a_half_moved_data_directory_and_wal_move_together_under_a_new_backup_name(place: Place) -> None:
     """A plan that is made anew may call what it discards otherwise: data and log go there together."""
     first = actions.move_aside(Containers("true").quiet, place.paths, str(place.data), "discarded-1")
     stop = next(n for n in range(1, MOST) if place.ended(first, n) or not place.wal.exists())
@@ -421,7 +421,7 @@ def test_what_was_parted_for_one_part_is_moved_whole_for_another(place: Place) -
     assert not place.keep().parted
 
 
-def test_what_a_closed_run_keeps_is_not_put_back(place: Place) -> None:
+def test_the_wal_backup_of_a_finished_run_is_not_restored(place: Place) -> None:
     """Somebody has removed half of what it kept, by hand: the other half is not this etcd's log."""
     place.copied()
     assert place.run(actions.adopt(place.paths, str(place.data))) == 0
@@ -437,7 +437,7 @@ def test_what_a_closed_run_keeps_is_not_put_back(place: Place) -> None:
 
 
 @pytest.mark.skipif(os.getuid() != 0, reason="only root can give a directory away")
-def test_somebody_elses_directory_is_not_used(place: Place) -> None:
+def test_a_wal_backup_directory_of_another_user_is_refused(place: Place) -> None:
     Path(place.paths.wal_keep_root).mkdir()
     os.chown(place.paths.wal_keep_root, 65534, 65534)
     assert place.run(actions.move_aside(Containers("true").quiet, place.paths, str(place.data))) == actions.NOT_OURS
@@ -448,7 +448,7 @@ def test_somebody_elses_directory_is_not_used(place: Place) -> None:
     assert place.read() == WHOLE and not place.keep().parted, "nor is it looked into"
 
 
-def test_a_copy_of_the_log_that_differs_is_none(place: Place) -> None:
+def test_a_wal_copy_that_differs_from_its_source_fails(place: Place) -> None:
     """Both ways: into the copy that is worked on, and out of it."""
     assert place.run(actions.move_aside(Containers("true").quiet, place.paths, str(place.data))) == 0
     real = shutil.which("cp")
@@ -464,7 +464,7 @@ def test_a_copy_of_the_log_that_differs_is_none(place: Place) -> None:
     assert place.picture() == {}, "nothing was put in place"
 
 
-def test_a_copy_is_not_put_over_a_log_that_is_in_place(place: Place) -> None:
+def test_a_copy_is_not_installed_over_an_existing_wal(place: Place) -> None:
     """Somebody has begun one there meanwhile."""
     place.copied()
     place.wal.mkdir()
@@ -473,7 +473,7 @@ def test_a_copy_is_not_put_over_a_log_that_is_in_place(place: Place) -> None:
     assert (place.wal / "9.wal").read_text() == "begun anew" and not (place.data / "member").exists()
 
 
-def test_a_wal_directory_that_is_another_one_now(place: Place) -> None:
+def test_a_wal_directory_that_changed_during_the_run_is_refused(place: Place) -> None:
     """Somebody has changed the command meanwhile: nothing is copied, adopted or put back without the log that was kept."""
     assert place.run(actions.move_aside(Containers("true").quiet, place.paths, str(place.data))) == 0
     other = RunPaths(place.paths.keep_root, RUN, str(place.root / "another"))

@@ -78,7 +78,7 @@ def test_data_is_not_moved_from_under_a_running_etcd(
         (".", "true", "/hyperkube kubelet img /kubelet"),
     ],
 )
-def test_other_containers_do_not_stand_in_the_way(
+def test_unrelated_containers_do_not_block_the_move(
     shell: list[str], tmp_path: Path, data: Path, paths: RunPaths, where: str, writes: str, what: str
 ) -> None:
     """Beside it; the whole host read-only; an agent with the whole host, which is no etcd."""
@@ -87,7 +87,7 @@ def test_other_containers_do_not_stand_in_the_way(
     assert not (data / "member").exists()
 
 
-def test_a_link_to_the_data_directory_is_followed_on_our_side_too(
+def test_a_running_etcd_is_detected_through_a_symlinked_data_directory(
     shell: list[str], tmp_path: Path, data: Path, paths: RunPaths
 ) -> None:
     (tmp_path / "link").symlink_to(data)
@@ -98,7 +98,7 @@ def test_a_link_to_the_data_directory_is_followed_on_our_side_too(
     )
 
 
-def test_a_container_that_cannot_be_looked_at_counts_as_one_that_runs_there(
+def test_a_container_that_cannot_be_inspected_blocks_the_move(
     shell: list[str], tmp_path: Path, data: Path, paths: RunPaths
 ) -> None:
     """One that has ended meanwhile does not; and an engine that does not answer is no "nothing runs"."""
@@ -113,7 +113,9 @@ def test_a_container_that_cannot_be_looked_at_counts_as_one_that_runs_there(
 # --- copies and moves -----------------------------------------------------------------------------------------------------
 
 
-def test_a_copy_that_differs_is_none(shell: list[str], tmp_path: Path, data: Path, paths: RunPaths) -> None:
+def test_a_copy_that_differs_from_its_source_fails(
+    shell: list[str], tmp_path: Path, data: Path, paths: RunPaths
+) -> None:
     if shell[0] == "busybox":
         pytest.skip("its sh has a cp of its own")
     assert code(shell, actions.move_aside(Containers("true").quiet, paths, str(data))) == 0
@@ -122,7 +124,7 @@ def test_a_copy_that_differs_is_none(shell: list[str], tmp_path: Path, data: Pat
     assert code(shell, actions.copy_original(paths, str(data), need=1)) == 0
 
 
-def test_nothing_is_moved_over_what_lies_there(shell: list[str], data: Path, paths: RunPaths) -> None:
+def test_a_move_never_overwrites_existing_data(shell: list[str], data: Path, paths: RunPaths) -> None:
     """An original is kept already, and there is data again: neither is touched."""
     (Path(paths.at("original")) / "member").mkdir(parents=True)
     assert code(shell, actions.move_aside(Containers("true").quiet, paths, str(data))) == actions.OCCUPIED
@@ -136,7 +138,7 @@ def test_nothing_is_moved_over_what_lies_there(shell: list[str], data: Path, pat
     assert code(shell, actions.adopt(paths, str(data))) == 0, "and it can be given again"
 
 
-def test_a_part_is_not_renamed_over_another(shell: list[str], paths: RunPaths) -> None:
+def test_a_run_subdirectory_is_not_renamed_over_another(shell: list[str], paths: RunPaths) -> None:
     for name in ("work", "booted"):
         Path(paths.at(name)).mkdir()
     assert code(shell, actions.rename_part(paths, "work", "booted")) == actions.OCCUPIED
@@ -157,7 +159,7 @@ def wal(paths: RunPaths, content: bytes) -> Path:
     return path
 
 
-def test_a_record_is_written_where_nothing_stands_and_read_back(shell: list[str], paths: RunPaths) -> None:
+def test_a_wal_record_is_written_into_blank_space_and_read_back(shell: list[str], paths: RunPaths) -> None:
     path = wal(paths, b"log" + bytes(20))
     raised = actions.append_to_wal(paths, appending())
     for _ in range(2):
@@ -172,7 +174,7 @@ def test_a_record_is_not_written_over_another(shell: list[str], paths: RunPaths)
     assert path.read_bytes() == before
 
 
-def test_a_record_that_did_not_read_back_is_no_success(shell: list[str], tmp_path: Path, paths: RunPaths) -> None:
+def test_a_wal_append_fails_if_it_does_not_read_back(shell: list[str], tmp_path: Path, paths: RunPaths) -> None:
     """As on a disk that takes writes and forgets them."""
     if shell[0] == "busybox":
         pytest.skip("its sh has a dd of its own")
@@ -205,7 +207,7 @@ def test_a_fenced_container_has_no_restart_policy_before_it_is_stopped(
     ]
 
 
-def test_a_container_that_another_made_is_not_removed(shell: list[str], tmp_path: Path) -> None:
+def test_a_container_without_the_runs_label_is_not_removed(shell: list[str], tmp_path: Path) -> None:
     """It has the name, and not the label of this run."""
     remove = containers.remove_container("docker", "etcd", "fleetrecover.run", "r1")
     other = docker(tmp_path, 'case "$*" in *Labels*) echo abc always r2 ;; esac')
@@ -222,7 +224,7 @@ def test_a_container_that_another_made_is_not_removed(shell: list[str], tmp_path
         assert [line for line in told(tmp_path) if not line.startswith("inspect")] == done
 
 
-def test_a_container_is_not_put_back_over_another(shell: list[str], tmp_path: Path) -> None:
+def test_a_container_is_not_restored_if_its_name_is_taken(shell: list[str], tmp_path: Path) -> None:
     tools = docker(tmp_path, 'case "$*" in *.Id*) echo abc /x false false; echo other /etcd false false ;; esac')
     for action in (
         containers.put_container_back("docker", "abc", "etcd", "always", start=True),
@@ -233,7 +235,7 @@ def test_a_container_is_not_put_back_over_another(shell: list[str], tmp_path: Pa
     assert not any(line.startswith(("rename", "update", "start")) for line in told(tmp_path))
 
 
-def test_a_name_is_given_back_once_and_nothing_else_is_done(shell: list[str], tmp_path: Path) -> None:
+def test_restoring_a_container_name_renames_once_and_does_nothing_else(shell: list[str], tmp_path: Path) -> None:
     back = containers.give_name_back("docker", "abc", "etcd-old", "etcd")
     for now, done in (("etcd-old", ["rename abc etcd"]), ("etcd", [])):
         (tmp_path / "told").unlink(missing_ok=True)
@@ -242,14 +244,14 @@ def test_a_name_is_given_back_once_and_nothing_else_is_done(shell: list[str], tm
         assert [line for line in told(tmp_path) if not line.startswith("inspect")] == done
 
 
-def test_of_a_container_that_is_gone_the_engine_says_so(shell: list[str], tmp_path: Path) -> None:
+def test_renaming_a_missing_container_returns_dockers_error(shell: list[str], tmp_path: Path) -> None:
     """Unless another one has its name by now."""
     back = containers.give_name_back("docker", "abc", "etcd-old", "etcd")
     assert code(shell, back, docker(tmp_path, "[ $1 != rename ] || exit 7")) == 7
     assert code(shell, back, docker(tmp_path, "echo other /etcd false false")) == actions.NAME_TAKEN
 
 
-def test_without_a_process_of_the_container_its_engine_asks_etcd(shell: list[str], tmp_path: Path) -> None:
+def test_etcdctl_falls_back_to_docker_exec_if_the_container_has_no_pid(shell: list[str], tmp_path: Path) -> None:
     tools = docker(tmp_path, "[ $1 != inspect ] || echo 0")
     for name in ("etcd", "f" * 64):
         script = containers.ask_inside("docker", name, [("A", "b")], ["etcdctl", "x"], f"docker exec {name} etcdctl x")
@@ -257,14 +259,14 @@ def test_without_a_process_of_the_container_its_engine_asks_etcd(shell: list[str
         assert told(tmp_path)[-1] == f"exec {name} etcdctl x"
 
 
-def test_a_container_that_is_not_started_is_not(shell: list[str], tmp_path: Path) -> None:
+def test_a_restored_container_is_started_only_on_request(shell: list[str], tmp_path: Path) -> None:
     tools = docker(tmp_path, 'case "$*" in *.Name*) echo abc /etcd false false ;; esac')
     for start in (False, True):
         assert code(shell, containers.put_container_back("docker", "abc", "etcd", "no", start=start), tools) == 0
         assert ("start abc" in told(tmp_path)) is start
 
 
-def test_a_paused_container_is_woken_before_it_is_started(shell: list[str], tmp_path: Path) -> None:
+def test_a_paused_container_is_unpaused_before_it_is_started(shell: list[str], tmp_path: Path) -> None:
     """`docker start` refuses one that is paused."""
     start = containers.start_original("docker", "abc", "etcd", "always")
     for paused in ("true", "false"):
@@ -275,7 +277,7 @@ def test_a_paused_container_is_woken_before_it_is_started(shell: list[str], tmp_
         assert acts == ["update --restart=always abc", *["unpause abc"] * (paused == "true"), "start abc"]
 
 
-def test_a_kept_container_that_runs_is_not_removed(shell: list[str], tmp_path: Path) -> None:
+def test_a_running_backup_container_is_not_removed(shell: list[str], tmp_path: Path) -> None:
     kept = containers.remove_kept_container("docker", "abc", "etcd.kept")
     runs = docker(tmp_path, 'case "$*" in *-f*) echo "/etcd.kept true" ;; esac')
     assert code(shell, kept, runs) == actions.STILL_RUNNING
@@ -285,7 +287,7 @@ def test_a_kept_container_that_runs_is_not_removed(shell: list[str], tmp_path: P
 # --- what undo and a new beginning leave ----------------------------------------------------------------------------------
 
 
-def test_the_proof_goes_aside_with_the_copy_of_which_it_is(shell: list[str], data: Path, paths: RunPaths) -> None:
+def test_undo_withdraws_the_proof_together_with_the_reset_copy(shell: list[str], data: Path, paths: RunPaths) -> None:
     """When the original lies in place again nothing says that it is the reset copy; wherever that was interrupted."""
     (Path(paths.at("original")) / "member").mkdir(parents=True)
     Path(paths.proof).write_text("{}")
@@ -296,7 +298,7 @@ def test_the_proof_goes_aside_with_the_copy_of_which_it_is(shell: list[str], dat
         assert (Path(paths.at("withdrawn")) / "member" / "wal").is_dir()
 
 
-def test_a_run_that_was_undone_begins_anew(shell: list[str], paths: RunPaths) -> None:
+def test_reopening_an_undone_run_records_the_state_again(shell: list[str], paths: RunPaths) -> None:
     """What was before it is recorded again; of one that was not undone the record stays."""
     names = ("containers.json", "proof.json", "no-data", "finished", "undoing", "undone")
     for name in names:
@@ -312,7 +314,7 @@ def test_a_run_that_was_undone_begins_anew(shell: list[str], paths: RunPaths) ->
     assert Path(paths.containers).read_text() == "new"
 
 
-def test_what_is_finished_is_not_being_undone(shell: list[str], paths: RunPaths) -> None:
+def test_finishing_a_run_clears_its_undoing_marker(shell: list[str], paths: RunPaths) -> None:
     assert code(shell, actions.mark(paths, "undoing")) == 0
     assert code(shell, actions.mark(paths, "finished")) == 0
     assert not Path(paths.at("undoing")).exists()

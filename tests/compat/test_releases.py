@@ -70,7 +70,7 @@ def checkout(tmp_path_factory: pytest.TempPathFactory) -> surface.Release:
         if offered
     ],
 )
-def test_what_a_release_offered_is_still_offered(checkout: surface.Release, release: str, part: str) -> None:
+def test_the_public_interface_of_every_release_still_exists(checkout: surface.Release, release: str, part: str) -> None:
     _, breaks = surface.PARTS[part]
     found, listed = as_listed(part, breaks(checkout, record(release)[part])), accepted(release, part)
     new = [line for line in found if line not in listed]
@@ -97,7 +97,7 @@ def test_no_break_of_an_exported_name_is_accepted(release: str) -> None:
         for case in json.loads((stored.STORED / release / "expected.json").read_text())
     ],
 )
-def test_what_a_release_stored_still_opens(release: str, case: dict, tmp_path: Path) -> None:
+def test_files_stored_by_every_release_still_open(release: str, case: dict, tmp_path: Path) -> None:
     home = shutil.copytree(stored.STORED / release, tmp_path / release)
     assert list(stored.problems(["fleetrecover"], case, home, run_forked)) == []
 

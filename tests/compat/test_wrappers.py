@@ -183,7 +183,7 @@ def test_an_applier_reunites_a_separate_wal_directory(bench, applier):
     assert bench.names() == [action.command.name for action in s.together(step, applier.rt("etcd1"))] != []
 
 
-def test_an_applier_waits_for_health_as_long_as_it_is_told(bench, applier):
+def test_an_applier_waits_for_health_for_the_given_timeout(bench, applier):
     assert applier.healthy("etcd1") and not applier.healthy("etcd2")
     assert applier.wait(applier.coming(["etcd2", "etcd1"]), what="etcd", timeout=5, host="etcd1") == "etcd1"
     applier.wait_healthy("etcd1", "etcd")

@@ -77,7 +77,7 @@ def called(words: list[str]) -> None:
 
 
 @pytest.mark.long
-def test_the_cronjob_is_what_kubernetes_takes() -> None:
+def test_the_cronjob_is_a_valid_kubernetes_manifest() -> None:
     checker = pytest.importorskip("kubernetes_validate", reason="kubernetes-validate is not installed")
     job = yaml.safe_load((DEPLOY / "kubernetes-cronjob.yaml").read_text())
     checker.validate(job, "1.30", strict=True)
@@ -88,7 +88,7 @@ def test_the_cronjob_is_what_kubernetes_takes() -> None:
 
 
 @pytest.mark.long
-def test_the_nomad_job_is_hcl_and_calls_what_there_is() -> None:
+def test_the_nomad_job_is_valid_hcl_and_calls_existing_commands() -> None:
     hcl = pytest.importorskip("hcl2", reason="python-hcl2 is not installed")
     text = (DEPLOY / "fleetrecover.nomad.hcl").read_text()
     assert hcl.loads(text)["job"]

@@ -98,7 +98,7 @@ SPELLINGS = [
 ]
 
 
-def test_a_word_that_is_no_option_is_the_image_and_a_profile_may_be_given_as_it_is() -> None:
+def test_a_lone_dash_is_the_image_and_a_seccomp_profile_may_be_inline() -> None:
     assert from_argv(("docker", "run", "-", "-d")) == ContainerSpec("-", command=("-d",))
     profile = '{"defaultAction":"SCMP_ACT_ALLOW"}'
     assert seccomp_profile(from_argv(("docker", "run", f"--security-opt=seccomp={profile}", "img"))) == profile
@@ -109,7 +109,7 @@ def test_spellings_of_one_command_are_one_spec(one: str, other: str) -> None:
     assert from_argv(shlex.split(one)) == from_argv(shlex.split(other))
 
 
-def test_the_rke_command_as_the_runbook_writes_it() -> None:
+def test_the_runbooks_rke_command_is_parsed() -> None:
     spec = from_argv(
         shlex.split(
             "docker run --name=etcd --restart=always -d --net=host -e ETCDCTL_API=3 --env ETCD_NAME=x"
@@ -142,7 +142,7 @@ def test_the_rke_command_as_the_runbook_writes_it() -> None:
         ("docker run --platform linux/arm64 img", "--platform"),
     ],
 )
-def test_an_option_that_cannot_be_kept_is_named(text: str, named: str) -> None:
+def test_an_unsupported_option_is_named(text: str, named: str) -> None:
     for files in (None, {"/another": ""}):
         with pytest.raises(Unsupported, match=named):
             from_argv(shlex.split(text), files=files)
@@ -163,12 +163,12 @@ def test_an_option_that_cannot_be_kept_is_named(text: str, named: str) -> None:
         ("docker run --network alias=a img", "--network: no name in 'alias=a'"),
     ],
 )
-def test_what_docker_refuses_is_wrong_usage(text: str, said: str) -> None:
+def test_arguments_that_docker_rejects_are_a_usage_error(text: str, said: str) -> None:
     with pytest.raises(UsageError, match=said):
         from_argv(shlex.split(text))
 
 
-def test_files_that_options_name_are_read_from_what_is_given() -> None:
+def test_files_named_by_options_are_read_from_the_supplied_contents() -> None:
     files = {"/e": "# no\nA=1\n\n  B= 2 \n", "/l": "x=y\n", "/p": '{ "defaultAction": "SCMP_ACT_ALLOW" }'}
     line = "docker run --env-file /e --label-file /l --security-opt seccomp=/p -e A=3 img"
     spec = from_argv(shlex.split(line), files=files)
@@ -214,7 +214,7 @@ def test_the_environment_stays_off_the_command_line() -> None:
         ("A", False),
     ],
 )
-def test_a_variable_goes_through_the_file_if_it_comes_out_of_it_as_it_is(entry: str, fits: bool) -> None:
+def test_a_variable_uses_the_env_file_only_if_it_survives_unchanged(entry: str, fits: bool) -> None:
     """The others the client takes from its own environment."""
     spec = ContainerSpec("img", env=(entry,))
     assert env_file_lines(spec) == ((entry,) if fits else ())
@@ -222,12 +222,12 @@ def test_a_variable_goes_through_the_file_if_it_comes_out_of_it_as_it_is(entry: 
 
 
 @pytest.mark.parametrize("entry", ["#A=1", "a b=1", "\u00e4=1", "=1"])
-def test_a_name_that_no_file_and_no_shell_takes_is_refused(entry: str) -> None:
+def test_a_variable_name_invalid_in_both_env_file_and_shell_is_refused(entry: str) -> None:
     with pytest.raises(Unsupported, match="cannot be passed in an env file or through a shell"):
         env_inherited(ContainerSpec("img", env=(entry,)))
 
 
-def test_a_variable_that_fits_nowhere_is_named_and_its_value_is_not() -> None:
+def test_a_variable_that_cannot_be_passed_is_named_without_its_value() -> None:
     with pytest.raises(Unsupported, match="a name") as caught:
         to_argv(ContainerSpec("img", env=("a name=secret\n",)), env_file="/dev/fd/3")
     assert "secret" not in caught.value.message
@@ -241,7 +241,7 @@ def test_masked_hides_what_looks_secret_and_leaves_paths() -> None:
     assert [entry.partition("=")[2] for entry in masked(spec).env] == ["***", "***", "/etc/k.pem", "***", "***"]
 
 
-def test_masked_hides_secrets_wherever_they_stand() -> None:
+def test_masking_hides_secrets_in_every_field() -> None:
     spec = ContainerSpec(
         "img",
         env=("DATABASE_URL=postgres://u:hunter2@h/d", "ETCD_DISCOVERY=http://u:hunter3@h/x", "ETCD_NAME=n1", "E="),
@@ -263,7 +263,7 @@ def test_masked_hides_secrets_wherever_they_stand() -> None:
     assert "n1" not in told
 
 
-def test_masked_leaves_what_says_nothing_secret_as_it_is() -> None:
+def test_masking_leaves_a_spec_without_secrets_unchanged() -> None:
     """Whoever reads a plan sees what is there; a value that is not there is no secret."""
     spec = ContainerSpec(
         "img",
@@ -313,7 +313,7 @@ def test_the_value_of_a_secret_flag_is_hidden_however_it_is_given(
     assert "hunter3" not in secrets_of(spec)
 
 
-def test_secrets_are_told_the_longest_first_and_none_that_is_an_ordinary_word() -> None:
+def test_secrets_are_listed_longest_first_without_ordinary_words() -> None:
     """One may be the beginning of another: taken out first, it would leave the rest of that."""
     spec = ContainerSpec(
         "img", env=("A=long", "B=longer-than-that", "C=yes", "D=a"), entrypoint=("x", "--token=longer")
@@ -333,7 +333,7 @@ def test_secrets_are_told_the_longest_first_and_none_that_is_an_ordinary_word() 
         (ContainerSpec("i", more_networks=(("n", Endpoint(links=("a:b",))),)), "Networks.n.Links"),
     ],
 )
-def test_what_no_command_line_can_say_is_named(spec: ContainerSpec, named: str) -> None:
+def test_a_setting_that_no_docker_option_expresses_is_named(spec: ContainerSpec, named: str) -> None:
     with pytest.raises(Unsupported, match=named):
         to_argv(spec)
 
@@ -394,7 +394,7 @@ def test_options_that_old_clients_lack_are_listed() -> None:
     )
 
 
-def test_the_text_can_be_pasted() -> None:
+def test_the_rendered_command_splits_back_into_its_arguments() -> None:
     spec = ContainerSpec("i", env=("A=a 'b' $c\n*",), command=("etcd", ""), publish=(Port("80"),), cpus=500_000_000)
     text = render(spec)
     assert shlex.split(text.replace("\\\n", "")) == list(to_argv(spec))
@@ -402,7 +402,7 @@ def test_the_text_can_be_pasted() -> None:
     assert text.endswith("\n")
 
 
-def test_json_has_what_is_set() -> None:
+def test_the_json_has_only_fields_that_are_set() -> None:
     spec = ContainerSpec(
         "i",
         labels=(("a", "b"),),
@@ -425,7 +425,7 @@ def test_json_has_what_is_set() -> None:
 NASTY = "$(touch pwned)`touch pwned`;touch pwned;'\"\\\n\x1b[2J\x9b2J\r%s%n& |\n"
 
 
-def test_what_is_printed_to_be_pasted_runs_nothing_and_moves_no_cursor(tmp_path: Path) -> None:
+def test_a_rendered_command_allows_no_shell_or_terminal_injection(tmp_path: Path) -> None:
     """Whatever a node says stands in it; sh gives the program exactly that."""
     spec = ContainerSpec(NASTY, env=(f"A={NASTY}",), labels=(("l", NASTY),), command=(NASTY, ""), hostname=NASTY)
     text = render(spec)

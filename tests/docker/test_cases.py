@@ -98,7 +98,7 @@ def test_rke_sees_no_difference_after_the_survivors_start(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_the_force_flag_is_in_quarantine_only(name: str) -> None:
+def test_only_the_isolated_container_has_the_force_flag(name: str) -> None:
     _, spec = load(name)
     reset = quarantine(spec, name="q", data_host_path="/copy", wal_host_path="/wal", labels=LABELS)
     check_quarantine(reset)
@@ -129,7 +129,7 @@ def test_a_joiner_with_all_members_back_differs_in_the_state_alone(name: str) ->
 
 
 @pytest.mark.parametrize("name", [name for name in NAMES if name.startswith("rke")])
-def test_nothing_of_the_old_identity_is_left_after_an_exchange_but_the_other_members(name: str) -> None:
+def test_an_identity_exchange_replaces_the_old_identity_and_keeps_other_members(name: str) -> None:
     document, spec = load(name)
     old = identity_of(spec, document["container"])
     other, replaced = exchange_identity(spec, old, NEW)

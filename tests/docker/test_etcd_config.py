@@ -25,7 +25,7 @@ def etcd(*words: str, env: tuple[str, ...] = (), image: ImageConfig | None = Non
     return ContainerSpec("img", command=("/usr/local/bin/etcd", *words), env=env, from_image=image)
 
 
-def test_flags_in_every_spelling_and_order() -> None:
+def test_flags_are_parsed_in_every_spelling_and_order() -> None:
     config = EtcdConfig.of(
         etcd(
             "-data-dir",
@@ -91,12 +91,12 @@ def test_the_images_environment_counts() -> None:
         (etcd("--initial-cluster=http://x:1"), "--initial-cluster"),
     ],
 )
-def test_what_cannot_be_understood_is_named(spec: ContainerSpec, named: str) -> None:
+def test_an_unparsable_etcd_command_is_refused_with_the_cause(spec: ContainerSpec, named: str) -> None:
     with pytest.raises(Unsupported, match=named):
         EtcdConfig.of(spec)
 
 
-def test_etcd_is_told_from_its_helpers() -> None:
+def test_etcd_is_distinguished_from_helper_containers() -> None:
     assert is_etcd(etcd())
     assert is_etcd(ContainerSpec("img", command=("tini", "--", "etcd")))
     assert is_etcd(ContainerSpec("img", command=("sh", "-c", "exec /bin/etcd --name=x")))
@@ -131,11 +131,11 @@ IMAGE = "q.io/coreos/etcd:v3"
         ({"Config": None}, False),
     ],
 )
-def test_an_image_of_etcd_runs_it_where_its_own_script_is_started(document: dict[str, object], etcds: bool) -> None:
+def test_an_etcd_image_started_with_its_own_script_counts_as_etcd(document: dict[str, object], etcds: bool) -> None:
     assert is_etcd(document) is etcds
 
 
-def test_a_change_keeps_place_spelling_and_everything_else() -> None:
+def test_changing_a_flag_keeps_its_position_spelling_and_other_arguments() -> None:
     spec = etcd(
         "-name", "a", "--odd", "--data-dir=/d", "--name=b", "--quota-backend-bytes", "5", env=("X=1", "ETCD_NAME=c")
     )
@@ -152,7 +152,7 @@ def test_a_change_keeps_place_spelling_and_everything_else() -> None:
     assert changed.env == ("X=1",)
 
 
-def test_a_variable_stays_a_variable_and_is_never_beside_the_flag() -> None:
+def test_a_setting_given_as_a_variable_is_changed_without_adding_a_flag() -> None:
     spec = etcd("--data-dir=/d", env=("ETCD_NAME=c", "ETCD_DATA_DIR=/old", "ETCD_EMPTY="))
     changed = change(spec, {"name": "z", "data-dir": "/new", "empty": "1"})
     assert changed.env == ("ETCD_NAME=z",)
@@ -191,13 +191,13 @@ def test_an_entrypoint_that_was_given_keeps_its_command() -> None:
     assert change(ContainerSpec("img", entrypoint=("etcd", "--x")), {"x": None}).command is None
 
 
-def test_a_variable_that_was_given_twice_is_given_once() -> None:
+def test_changing_a_duplicated_variable_leaves_one_entry() -> None:
     """Docker takes the last."""
     changed = change(etcd(env=("ETCD_NAME=a", "X=1", "ETCD_NAME=b", "ETCD_NAME=c")), {"name": "z"})
     assert changed.env == ("ETCD_NAME=z", "X=1")
 
 
-def test_the_words_come_back_as_they_were() -> None:
+def test_a_parsed_command_keeps_its_exact_arguments() -> None:
     spec = etcd("--a=b=c", "-d", "e", "--pre-vote", "--x", "--y=")
     assert EtcdCommand.of(spec).argv == spec.argv
     assert EtcdCommand.of(spec).get("a") == "b=c"
@@ -218,11 +218,11 @@ def test_the_words_come_back_as_they_were() -> None:
         ("http://etcd1:2379,http://localhost:2381", "http://localhost:2381"),
     ],
 )
-def test_where_etcd_answers_on_its_own_node(listen: str, endpoint: str) -> None:
+def test_the_client_endpoint_is_derived_from_the_listen_urls(listen: str, endpoint: str) -> None:
     assert client_endpoint(EtcdConfig.of(etcd(f"--listen-client-urls={listen}"))) == endpoint
 
 
-def test_one_that_answers_on_no_address_is_not_asked() -> None:
+def test_an_etcd_without_an_http_listener_is_unsupported() -> None:
     with pytest.raises(Unsupported, match="unix:///x: no http or https"):
         client_endpoint(EtcdConfig.of(etcd("--listen-client-urls=unix:///x")))
 
@@ -239,11 +239,11 @@ def test_one_that_answers_on_no_address_is_not_asked() -> None:
         (("nice",), None),
     ],
 )
-def test_only_what_runs_another_program_stands_before_etcd(words: tuple[str, ...], at: int | None) -> None:
+def test_only_known_wrappers_may_precede_the_etcd_binary(words: tuple[str, ...], at: int | None) -> None:
     assert binary_at(words) == at
 
 
-def test_flags_alone_are_etcds_where_its_image_starts_it() -> None:
+def test_bare_flags_count_as_etcd_flags_only_if_the_image_starts_etcd() -> None:
     """And only there: the same words beside an image that starts something else are nobody's."""
     flags = ("--name=a", "--data-dir=/d")
     config = EtcdConfig.of(ContainerSpec("q.io/coreos/etcd:3", command=flags))
@@ -253,7 +253,7 @@ def test_flags_alone_are_etcds_where_its_image_starts_it() -> None:
             EtcdConfig.of(odd)
 
 
-def test_what_is_given_are_flags_and_etcds_own_variables() -> None:
+def test_explicit_settings_come_from_flags_and_nonempty_etcd_variables() -> None:
     """A flag that is known takes the next word, whatever it looks like; an empty variable is none."""
     spec = etcd("--name", "-odd", "--cert-file=", env=("PATH=/bin", "ETCD_WAL_DIR=", "ETCD_KEY_FILE=/k"))
     config = EtcdConfig.of(spec)
@@ -262,7 +262,7 @@ def test_what_is_given_are_flags_and_etcds_own_variables() -> None:
     assert EtcdConfig.of(etcd("--discovery-token=t")).discovery == "t"
 
 
-def test_the_files_for_etcdctl() -> None:
+def test_etcdctl_uses_its_own_tls_variables_or_the_servers_files() -> None:
     server = ("--listen-client-urls=https://0.0.0.0:2379", "--cert-file=/c", "--key-file=/k", "--trusted-ca-file=/a")
     assert etcdctl_tls(etcd(*server)) == TlsFiles("/a", "/c", "/k")
     own = ("ETCDCTL_CACERT=/1", "ETCDCTL_CERT=/2", "ETCDCTL_KEY=/3")
@@ -275,12 +275,12 @@ def test_the_files_for_etcdctl() -> None:
 
 
 @pytest.mark.parametrize(("member", "text"), [("a,b", "a"), ("a=b", "a"), ("a", "=http://x:1"), ("a", "http://x:1")])
-def test_a_name_that_cannot_stand_in_a_cluster_is_refused(member: str, text: str) -> None:
+def test_a_member_name_invalid_in_initial_cluster_is_refused(member: str, text: str) -> None:
     with pytest.raises(Unsupported):
         show_cluster({member: "http://x:1"}) if member != "a" else parse_cluster(text)
 
 
-def test_older_names_of_flags_say_the_same() -> None:
+def test_deprecated_flag_names_are_read_as_their_replacements() -> None:
     old = EtcdConfig.of(etcd("--ca-file=/ca", "--peer-ca-file=/peer", "--discovery-srv=example.com"))
     assert (old.ca_file, old.peer_ca_file, old.discovery) == ("/ca", "/peer", "example.com")
     both = EtcdConfig.of(
@@ -289,7 +289,7 @@ def test_older_names_of_flags_say_the_same() -> None:
     assert (both.ca_file, both.discovery) == ("/new", "d")
 
 
-def test_a_cluster_is_written_from_texts_and_lists() -> None:
+def test_initial_cluster_is_formatted_from_strings_and_lists() -> None:
     assert (
         show_cluster({"a": "http://x:1, http://y:1, ", "b": ("http://z:1",)})
         == "a=http://x:1,a=http://y:1,b=http://z:1"
@@ -297,6 +297,6 @@ def test_a_cluster_is_written_from_texts_and_lists() -> None:
 
 
 @pytest.mark.parametrize(("given", "meant"), [("/d", "/d"), ("d", "/work/d")])
-def test_only_a_relative_directory_lies_in_the_working_directory(given: str, meant: str) -> None:
+def test_only_relative_directories_are_resolved_against_the_workdir(given: str, meant: str) -> None:
     config = EtcdConfig.of(replace(etcd(f"--data-dir={given}", f"--wal-dir={given}/wal"), workdir="/work"))
     assert (config.data_dir, config.wal_dir) == (meant, f"{meant}/wal")

@@ -74,12 +74,12 @@ def test_a_field_that_cannot_be_reproduced_is_named_with_its_value(changes: dict
         from_inspect(container(**changes), CASE["image"])
 
 
-def test_an_unknown_field_that_says_nothing_is_passed_over() -> None:
+def test_an_empty_unknown_field_is_ignored() -> None:
     from_inspect(container(HostConfig__Future=None, Config__Future=[], NetworkSettings__Future={"a": 0}), CASE["image"])
 
 
 @pytest.mark.parametrize("document", [{}, {"Config": {}}, {"Config": {}, "HostConfig": []}])
-def test_what_is_no_inspect_document_is_a_format_error(document: dict[str, Any]) -> None:
+def test_an_invalid_inspect_document_is_a_format_error(document: dict[str, Any]) -> None:
     with pytest.raises(FormatError):
         from_inspect(document)
 
@@ -124,7 +124,7 @@ def test_references_are_compared_in_full() -> None:
     assert normal_reference("sha256:" + "a" * 64) == "sha256:" + "a" * 64
 
 
-def test_what_the_image_brings_is_left_out_and_what_was_given_is_kept() -> None:
+def test_image_defaults_are_omitted_and_explicit_settings_retained() -> None:
     config = {
         **OTHER["image"]["Config"],
         "Env": ["PATH=/bin", "A=1"],
@@ -167,7 +167,7 @@ def test_what_the_image_brings_is_left_out_and_what_was_given_is_kept() -> None:
     assert from_inspect(container(Config__Env=["A=1", "PATH=/bin"]), image).env == ("A=1",)
 
 
-def test_what_the_daemon_filled_in_is_left_out_where_its_settings_are_known() -> None:
+def test_daemon_defaults_are_omitted_if_they_are_known() -> None:
     document = container(
         Config__Hostname="node1",
         HostConfig__Runtime="kata",
@@ -203,7 +203,7 @@ def test_host_names_that_the_daemon_chose_are_left_out() -> None:
     assert from_inspect(old, None, {"Name": "other"}).domainname == "example.com"
 
 
-def test_networks() -> None:
+def test_network_endpoints_are_read_and_unsupported_ones_refused() -> None:
     short = CASE["container"]["Id"][:12]
     given = {
         "Aliases": ["e", short],

@@ -48,7 +48,7 @@ from fleetrecover.errors import Unsupported, UsageError
         ("tmpfs-mode=1770,type=tmpfs,tmpfs-size=1m,dst=/t", "type=tmpfs,dst=/t,tmpfs-size=1048576,tmpfs-mode=1770"),
     ],
 )
-def test_a_mount_is_written_in_one_way(given: str, written: str) -> None:
+def test_a_mount_has_one_canonical_form(given: str, written: str) -> None:
     assert Mount.parse(given).text == written
     assert Mount.parse(written) == Mount.parse(given)
 
@@ -74,7 +74,7 @@ def test_a_mount_is_written_in_one_way(given: str, written: str) -> None:
         (Bind.parse, "name:/b/", "name:/b"),
     ],
 )
-def test_a_value_is_written_as_short_as_it_can_be(parse: Callable[[str], Any], given: str, written: str) -> None:
+def test_a_value_is_formatted_in_its_shortest_form(parse: Callable[[str], Any], given: str, written: str) -> None:
     assert parse(given).text == written
     assert parse(written) == parse(given)
 
@@ -101,12 +101,12 @@ def test_a_value_is_written_as_short_as_it_can_be(parse: Callable[[str], Any], g
         (parse_exposed, "90-"),
     ],
 )
-def test_what_docker_would_refuse_is_refused(parse: Callable[[str], object], text: str) -> None:
+def test_a_value_that_docker_rejects_is_a_usage_error(parse: Callable[[str], object], text: str) -> None:
     with pytest.raises(UsageError):
         parse(text)
 
 
-def test_a_range_of_ports_is_as_many_ports() -> None:
+def test_a_port_range_expands_to_single_ports() -> None:
     assert Port.parse("80-82") == (Port("80"), Port("81"), Port("82"))
     assert Port.parse("127.0.0.1:8000-8001:80-81/udp") == (
         Port("80", "udp", "8000", "127.0.0.1"),
@@ -121,12 +121,12 @@ def test_a_bind_has_a_source_and_a_destination(text: str) -> None:
 
 
 @pytest.mark.parametrize("source", [" /a", "/a\nb", "/a\rb"])
-def test_a_mount_that_its_option_would_spoil_is_refused(source: str) -> None:
+def test_a_mount_that_the_mount_option_cannot_express_is_refused(source: str) -> None:
     with pytest.raises(Unsupported, match="--mount cannot express src="):
         _ = Mount("bind", source, "/b").text
 
 
-def test_a_key_that_would_be_read_as_another_is_refused() -> None:
+def test_an_empty_key_or_one_with_an_equals_sign_is_refused() -> None:
     assert show_pair(("a", "b=c")) == "a=b=c"
     for key in ("", "a=b"):
         with pytest.raises(Unsupported, match="cannot express"):
@@ -183,7 +183,7 @@ def test_a_quantity_is_read_and_shown(
         *((parse_cpus, text) for text in ("", "two", "0.0000000001")),
     ],
 )
-def test_what_is_no_quantity_is_refused(parse: Callable[[str], int], text: str) -> None:
+def test_an_invalid_quantity_is_refused(parse: Callable[[str], int], text: str) -> None:
     with pytest.raises(UsageError):
         parse(text)
 

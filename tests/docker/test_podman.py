@@ -26,7 +26,7 @@ def load(name: str) -> tuple[dict[str, Any], dict[str, Any]]:
 
 
 @pytest.mark.parametrize("name", ["host", "entrypoint"])
-def test_the_words_that_made_it_are_made_again(name: str) -> None:
+def test_a_podman_create_command_round_trips(name: str) -> None:
     container, image = load(name)
     assert is_podman(container)
     spec = from_inspect(container, image)
@@ -38,7 +38,7 @@ def test_the_words_that_made_it_are_made_again(name: str) -> None:
 
 
 @pytest.mark.parametrize("given", [("--env-file=/dev/stdin",), ("--env-file", "/e", "--env-file=/dev/stdin")])
-def test_an_environment_that_came_by_a_file_is_what_the_container_shows(given: tuple[str, ...]) -> None:
+def test_variables_from_an_env_file_are_read_from_the_container(given: tuple[str, ...]) -> None:
     """Ours comes by a pipe: a member that we have brought in must be understood at the next look."""
     container, image = load("host")
     plain, made = from_inspect(container, image), container["Config"]["CreateCommand"]
@@ -55,7 +55,7 @@ def test_an_environment_that_came_by_a_file_is_what_the_container_shows(given: t
     )
 
 
-def test_it_is_etcd_like_any_other() -> None:
+def test_a_podman_container_is_read_and_isolated_like_a_docker_one() -> None:
     spec = from_inspect(*load("host"))
     assert EtcdConfig.of(spec).name == "etcd-node1.example.com"
     assert host_path(spec, "/var/lib/rancher/etcd/member") == "/var/lib/etcd/member"
@@ -81,7 +81,7 @@ def test_an_entrypoint_of_several_words_is_one_option() -> None:
         ({"Env": ["ETCDCTL_API=2"]}, Refused, "ETCDCTL_API"),
     ],
 )
-def test_what_cannot_be_reproduced_is_named(change: dict[str, Any], error: type[Exception], said: str) -> None:
+def test_an_unreproducible_setting_is_named(change: dict[str, Any], error: type[Exception], said: str) -> None:
     container, image = load("host")
     container = copy.deepcopy(container)
     container["Config"] |= change
@@ -90,7 +90,7 @@ def test_what_cannot_be_reproduced_is_named(change: dict[str, Any], error: type[
 
 
 @pytest.mark.parametrize("change", [{"Memory": 5}, {"CpuShares": 5}, {"CpusetCpus": "0"}])
-def test_what_was_updated_since_is_refused(change: dict[str, Any]) -> None:
+def test_settings_updated_since_creation_are_refused(change: dict[str, Any]) -> None:
     container, image = load("host")
     container = copy.deepcopy(container)
     container["HostConfig"] |= change
@@ -98,7 +98,7 @@ def test_what_was_updated_since_is_refused(change: dict[str, Any]) -> None:
         from_inspect(container, image)
 
 
-def test_the_restart_policy_is_the_one_that_it_has_now() -> None:
+def test_the_current_restart_policy_overrides_the_create_command() -> None:
     """`podman update --restart`, which a recovery itself uses, leaves CreateCommand as it was."""
     container, image = load("host")
     for policy, text in (
@@ -129,18 +129,18 @@ def short(*words: str, **more: Any) -> dict[str, Any]:
         ({"Config": None}, False),
     ],
 )
-def test_podmans_own_inspect_is_told_from_dockers(document: dict[str, Any], podmans: bool) -> None:
+def test_podman_inspect_output_is_distinguished_from_dockers(document: dict[str, Any], podmans: bool) -> None:
     assert is_podman(document) is podmans
 
 
-def test_one_of_which_nothing_is_said_is_refused_by_name() -> None:
+def test_a_container_without_a_create_command_is_refused() -> None:
     with pytest.raises(Unsupported, match=r"Config\.CreateCommand: empty"):
         from_inspect({"OCIRuntime": "crun", "Config": None})
     refuse_supervised({"OCIRuntime": "crun", "Config": None})
     assert from_inspect(short("run", "etcd:3", Image=None)).image_id == ""
 
 
-def test_of_little_that_is_said_little_is_made() -> None:
+def test_a_minimal_create_command_gives_a_minimal_spec() -> None:
     spec = from_inspect(short("container", "run", "etcd:3"))
     assert spec == ContainerSpec("etcd:3")
     assert spec.image_id == "sha256:" + "a" * 64
@@ -155,7 +155,7 @@ def test_of_little_that_is_said_little_is_made() -> None:
         assert from_inspect(short("run", "etcd:3", HostConfig=host)).restart == text
 
 
-def test_a_command_that_the_image_brings_was_not_given() -> None:
+def test_the_images_default_command_is_omitted_from_the_spec() -> None:
     found = short("run", "q.io/etcd:3", ImageName="q.io/etcd:3", Config={"Cmd": ["etcd"]})
     found["Mounts"] = [{"Type": "volume", "Name": "b" * 64, "Source": "/s", "Destination": "/data"}]
     spec = from_inspect(found, IMAGE)
@@ -172,7 +172,7 @@ def test_a_command_that_the_image_brings_was_not_given() -> None:
         (("A",), [], ""),
     ],
 )
-def test_the_last_value_of_a_variable_is_the_one_that_is_shown(
+def test_the_last_value_of_a_variable_must_match_the_inspected_one(
     given: tuple[str, ...], shown: list[str], said: str
 ) -> None:
     found = short("run", *(f"--env={entry}" for entry in given), "etcd:3", Config={"Env": shown})
@@ -201,7 +201,7 @@ def volume(destination: str) -> dict[str, str]:
         ((), [{"Type": "bind", "Source": "/a", "Destination": "/b"}], None, "Mounts has /b"),
     ],
 )
-def test_what_podman_mounts_is_what_was_asked_for(
+def test_mounts_that_differ_from_the_create_command_are_refused(
     words: tuple[str, ...], mounts: list[dict[str, str]], image: dict[str, Any] | None, said: str
 ) -> None:
     found = short("run", *words, "q.io/etcd:3", Mounts=mounts)
@@ -230,7 +230,7 @@ def test_only_newer_podmans_can_fence(cli: str, version: str, can: bool) -> None
 SUPERVISED = ("--cidfile=/run/x", "--cidfile", "/run/y", "--replace", "--cgroups=split", "--sdnotify", "conmon")
 
 
-def test_what_a_unit_says_of_itself_is_none_of_the_container() -> None:
+def test_options_added_by_a_systemd_unit_are_not_part_of_the_spec() -> None:
     """As a quadlet's does. Whoever would make another by hand is told of the unit."""
     container, image = load("host")
     plain, made = from_inspect(container, image), container["Config"]["CreateCommand"]

@@ -6,7 +6,7 @@ from tests.docker.recorded import kept, lines
 from tests.golden.test_golden import same
 
 
-def test_the_commands_are_those_that_dockerd_has_taken() -> None:
+def test_commands_match_those_recorded_against_a_real_dockerd() -> None:
     info, cases = kept()
     assert len(cases) > 150
     for number, case in enumerate(cases):

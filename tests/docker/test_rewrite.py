@@ -87,7 +87,7 @@ def test_the_force_flag_is_seen_where_the_command_cannot_be_read() -> None:
     assert not has_force(replace(BASE, command=("sh", "-c", "etcd --name=x")))
 
 
-def test_a_flag_that_is_off_is_no_force() -> None:
+def test_a_force_flag_set_to_false_does_not_count() -> None:
     assert not has_force(with_words("--force-new-cluster=false"))
     assert not has_force(with_words("--force-new-cluster", "--force-new-cluster=false"))
     assert not has_force(BASE)
@@ -106,7 +106,7 @@ def test_a_flag_that_is_off_is_no_force() -> None:
         {"links": ("a:b",)},
     ],
 )
-def test_a_quarantine_that_leaks_is_refused(change: dict[str, object]) -> None:
+def test_an_incompletely_isolated_container_is_refused(change: dict[str, object]) -> None:
     reset = quarantine(BASE, name="q", data_host_path="/copy", labels={})
     check_quarantine(reset)
     with pytest.raises(Refused):
@@ -123,7 +123,7 @@ def test_the_copy_takes_the_place_of_the_data_and_the_rest_is_read_only() -> Non
     assert EtcdConfig.of(reset).data_dir == "/data/etcd"
 
 
-def test_everything_that_ties_it_to_the_world_is_dropped() -> None:
+def test_isolation_drops_external_addresses_certificates_and_shared_namespaces() -> None:
     spec = replace(
         with_words(
             "--cert-file=/ssl/c", "--client-cert-auth", "--discovery=x", "--listen-metrics-urls=http://0.0.0.0:1"
@@ -211,7 +211,7 @@ def test_anonymous_volumes_are_kept_by_name() -> None:
     assert keep_volumes(kept) == kept
 
 
-def test_what_has_a_name_or_is_no_volume_is_mounted_as_before() -> None:
+def test_named_volumes_and_other_mounts_stay_unchanged() -> None:
     spec = replace(
         BASE,
         mounts=(Mount("volume", "own", "/own"), Mount("tmpfs", "", "/t"), Mount("volume", "", "/new")),
@@ -226,7 +226,7 @@ def test_what_has_a_name_or_is_no_volume_is_mounted_as_before() -> None:
     assert keep_volumes(spec) == spec
 
 
-def test_a_joiner_has_the_cluster_it_is_given_in_the_order_it_knew() -> None:
+def test_a_joiner_gets_the_new_initial_cluster_in_the_original_order() -> None:
     spec = with_words("--initial-cluster=etcd-node1=http://a:1,n2=http://b:1", "--discovery=x")
     cluster = {"n3": "http://c:1", "n2": "http://b:1,http://b:2", "etcd-node1": "http://a:1"}
     joined = joiner(spec, name="etcd", initial_cluster=cluster, labels={}, restart="no")
@@ -287,7 +287,7 @@ def exchanged(text: str, flag: str = "listen-client-urls", old: Identity = OLD, 
         ("quota-backend-bytes", "10.0.0.1", "10.0.0.2"),
     ],
 )
-def test_the_old_identity_is_found(flag: str, before: str, after: str) -> None:
+def test_the_old_name_and_address_are_replaced_in_flags(flag: str, before: str, after: str) -> None:
     assert exchanged(before, flag) == after
 
 
@@ -320,7 +320,7 @@ def test_the_old_identity_is_found(flag: str, before: str, after: str) -> None:
         ("advertise-client-urls", "https://node1:2379,https://node2:2379"),
     ],
 )
-def test_what_merely_looks_alike_is_left_alone(flag: str, text: str) -> None:
+def test_text_that_only_resembles_the_old_identity_is_unchanged(flag: str, text: str) -> None:
     assert exchanged(text, flag) == text
 
 
@@ -339,7 +339,7 @@ def test_a_generic_name_is_not_searched_for_in_paths() -> None:
     assert result.binds == BASE.binds
 
 
-def test_variables_labels_binds_and_the_host_name() -> None:
+def test_the_identity_is_replaced_in_variables_labels_binds_and_hostname() -> None:
     spec = replace(
         BASE,
         env=(
@@ -414,7 +414,7 @@ def test_a_host_name_is_exchanged_where_both_are_known(old: str, new: str, after
         ("node10.example.com", "node1", "node2", "node10.example.com"),
     ],
 )
-def test_a_host_name_is_exchanged_before_its_domain(there: str, old: str, new: str, after: str) -> None:
+def test_a_hostname_is_replaced_inside_a_qualified_name(there: str, old: str, new: str, after: str) -> None:
     before, other = replace(OLD, hostname=old), replace(NEW, hostname=new)
     assert exchange_identity(replace(BASE, hostname=there), before, other)[0].hostname == after
 
@@ -428,7 +428,7 @@ def test_a_host_name_is_exchanged_before_its_domain(there: str, old: str, new: s
         ("/node1.d/peer.pem", "/node1.d/peer.pem"),
     ],
 )
-def test_so_it_is_in_the_name_of_a_certificate(there: str, after: str) -> None:
+def test_a_hostname_is_replaced_in_a_certificate_file_name(there: str, after: str) -> None:
     """Where all hosts have all certificates, the new one had started with the other's."""
     spec, _ = exchange_identity(replace(BASE, env=(f"ETCD_CERT_FILE={there}",)), OLD, NEW)
     assert spec.env == (f"ETCD_CERT_FILE={after}",)
@@ -457,7 +457,7 @@ def test_several_addresses_are_exchanged_in_order_or_for_one() -> None:
         exchange_identity(BASE, Identity("a", ()), new)
 
 
-def test_who_a_container_is() -> None:
+def test_a_containers_identity_is_its_member_name_addresses_and_hostname() -> None:
     spec = with_words(
         "--initial-advertise-peer-urls=https://10.0.0.1:2380",
         "--advertise-client-urls=https://203.0.113.1:2379,https://10.0.0.1:4001",
@@ -496,7 +496,7 @@ def test_an_exchange_touches_its_own_address_only_and_can_be_turned_back(
     assert exchange_identity(result, new, old)[0] == spec
 
 
-def test_the_files_that_a_command_names_on_the_host() -> None:
+def test_files_named_by_a_command_are_mapped_to_host_paths() -> None:
     spec = with_words(
         "--cert-file=/ssl/c.pem",
         "--key-file=/ssl/k.pem",
@@ -539,7 +539,7 @@ def test_the_files_that_a_command_names_on_the_host() -> None:
         ),
     ],
 )
-def test_a_name_that_begins_with_another_is_exchanged_whole(
+def test_a_name_with_another_as_its_prefix_is_replaced_in_full(
     old: Identity, new: Identity, before: str, after: str
 ) -> None:
     spec, _ = exchange_identity(replace(BASE, command=("etcd", before)), old, new)

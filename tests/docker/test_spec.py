@@ -45,7 +45,9 @@ TAG = "quay.io/coreos/etcd:v3.5.1"
         (TAG, "", ImageConfig(id=ID, names=(TAG,)), TAG),
     ],
 )
-def test_a_tag_that_has_moved_is_not_named(reference: str, ran: str, image: ImageConfig | None, named: str) -> None:
+def test_a_moved_tag_is_replaced_by_the_image_id(
+    reference: str, ran: str, image: ImageConfig | None, named: str
+) -> None:
     """Else the container that is made anew would run another etcd than the one whose data it gets."""
     assert pinned(reference, ran, image)[0] == named
 
@@ -63,7 +65,7 @@ HOST = words(
 )
 
 
-def test_what_is_null_is_not_given() -> None:
+def test_null_fields_count_as_unset() -> None:
     """Docker leaves out, or says null for, what nobody has set; some of it is null only in some versions."""
     said_null = {
         **dict.fromkeys(("Id", "Name", "Mounts", "Platform")),
@@ -80,12 +82,12 @@ def test_what_is_null_is_not_given() -> None:
 
 
 @pytest.mark.parametrize("found", [{}, {"Config": {}}, {"Id": ID, "Config": "x"}])
-def test_what_is_no_image_is_a_format_error(found: dict[str, object]) -> None:
+def test_an_invalid_image_document_is_a_format_error(found: dict[str, object]) -> None:
     with pytest.raises(FormatError, match="not an element of `docker image inspect`"):
         read_image(found)
 
 
-def test_a_shell_that_the_image_brings_need_not_be_given() -> None:
+def test_a_shell_setting_is_accepted_only_if_it_comes_from_the_image() -> None:
     shell = {"Shell": ["/bin/bash", "-c"]}
     image = {"Id": ID, "RepoTags": [TAG], "Config": shell}
     assert from_docker(document(**shell), image).image == TAG
@@ -107,7 +109,7 @@ def test_an_image_that_is_named_by_its_digest_is_found_by_it() -> None:
     assert from_docker(document(Image=digest), image).image == digest
 
 
-def test_ports_are_those_that_were_published() -> None:
+def test_published_ports_are_read_from_the_port_bindings() -> None:
     bindings = {
         "90/udp": [{"HostIp": "::1", "HostPort": "9"}, {"HostIp": None, "HostPort": None}],
         "80": [{"HostPort": "8"}],
@@ -156,7 +158,7 @@ MASKED = ["/proc/kcore", "/sys/firmware"]
         (MASKED, ["/proc/sys", "/proc/irq", "/mine"], None),
     ],
 )
-def test_hidden_paths_are_the_daemons_or_none(
+def test_custom_masked_paths_are_refused(
     masked: list[str] | None, read_only: list[str] | None, options: tuple[str, ...] | None
 ) -> None:
     found = document(host={"MaskedPaths": masked, "ReadonlyPaths": read_only})
@@ -170,12 +172,12 @@ def test_hidden_paths_are_the_daemons_or_none(
 @pytest.mark.parametrize(
     ("memory", "swap", "given"), [(100, 200, 0), (100, 300, 300), (100, -1, -1), (0, -1, -1), (1, 2, 0)]
 )
-def test_swap_that_docker_derives_from_the_memory_is_not_given(memory: int, swap: int, given: int) -> None:
+def test_dockers_default_swap_limit_is_omitted(memory: int, swap: int, given: int) -> None:
     found = from_docker(document(host={"Memory": memory, "MemorySwap": swap}))
     assert (found.memory, found.memory_swap) == (memory, given)
 
 
-def test_what_was_given_on_a_network_is_read() -> None:
+def test_explicit_network_endpoint_settings_are_read() -> None:
     ipam = {"IPv4Address": "10.0.0.2", "IPv6Address": "fd00::2", "LinkLocalIPs": ["169.254.1.1"], "Future": None}
     lan = {"IPAMConfig": ipam, "Links": ["a:b"], "Aliases": ["c" * 12, "e"], "DriverOpts": {"x": "y"}}
     found = document(host={"NetworkMode": "lan"}) | {"NetworkSettings": {"Networks": {"lan": lan, "wan": None}}}
@@ -187,12 +189,12 @@ def test_what_was_given_on_a_network_is_read() -> None:
         from_docker(on_host)
 
 
-def test_a_variable_that_the_image_has_and_the_container_has_not_is_not_given() -> None:
+def test_an_image_variable_absent_from_the_container_is_omitted() -> None:
     image = {"Id": ID, "RepoTags": [TAG], "Config": {"Env": ["PATH=/bin", "A=1"]}}
     assert from_docker(document(Env=["A=1", "B=2"]), image).env == ("B=2",)
 
 
-def test_of_a_health_check_only_what_the_image_has_otherwise_is_given() -> None:
+def test_only_health_check_fields_that_differ_from_the_image_are_retained() -> None:
     keys = ("Interval", "Timeout", "StartPeriod", "StartInterval", "Retries")
     check: dict[str, Any] = {"Test": ["CMD", "x"], **{key: number for number, key in enumerate(keys, 1)}}
     image = {"Id": ID, "RepoTags": [TAG], "Config": {"Healthcheck": check}}
@@ -202,7 +204,7 @@ def test_of_a_health_check_only_what_the_image_has_otherwise_is_given() -> None:
         assert other.healthcheck == Healthcheck(**{name: 9})  # type: ignore[arg-type]
 
 
-def test_what_the_image_brings_is_not_given_again() -> None:
+def test_image_defaults_are_omitted_from_the_spec() -> None:
     config = {"Entrypoint": ["/entry"], "Cmd": ["/etcd"], "Env": ["PATH=/bin"], "WorkingDir": "/w", "User": "7"}
     image = {"Id": ID, "RepoTags": [TAG], "Config": config}
     same = {"Entrypoint": ["/entry"], "Cmd": ["/etcd"], "Env": ["A=1", "PATH=/bin"], "WorkingDir": "/w/", "User": "7"}
@@ -218,7 +220,7 @@ def test_what_the_image_brings_is_not_given_again() -> None:
     )
 
 
-def test_where_a_path_lies_is_told_by_the_longest_mount() -> None:
+def test_the_longest_matching_mount_decides_the_host_path() -> None:
     spec = ContainerSpec(
         image="x",
         binds=("/srv:/d", "/srv/wal:/d/wal:ro", "named:/v"),
@@ -255,7 +257,7 @@ def test_where_a_path_lies_is_told_by_the_longest_mount() -> None:
         ),
     ],
 )
-def test_a_path_lies_on_the_host_where_its_mount_says_where(
+def test_a_path_has_a_host_path_only_if_its_mount_has_a_source(
     spec: dict[str, Any], point: MountPoint | None, on_host: str | None
 ) -> None:
     made = ContainerSpec("x", **spec)
@@ -263,7 +265,7 @@ def test_a_path_lies_on_the_host_where_its_mount_says_where(
     assert host_path(made, "/d/x") == on_host
 
 
-def test_mounts_that_old_versions_show_without_a_type() -> None:
+def test_mount_types_are_inferred_for_old_docker_versions() -> None:
     found = document(host={"Binds": ["/a:/b", "v:/c:ro"]}, Volumes={"/t": {}})
     found["Mounts"] = [
         {"Source": "/a/", "Destination": "/b/"},
@@ -289,7 +291,7 @@ def test_mounts_that_old_versions_show_without_a_type() -> None:
         ({"Binds": ["/d"]}, ["/d"], [("volume", "/x", "v")], ""),
     ],
 )
-def test_what_is_mounted_is_what_was_asked_for(
+def test_mounts_that_differ_from_the_requested_ones_are_refused(
     host: dict[str, Any], volumes: list[str], mounts: list[tuple[str, str, str]], said: str
 ) -> None:
     found = document(host=host, Volumes={path: {} for path in volumes})
@@ -320,19 +322,17 @@ def test_an_image_has_one_full_name(reference: str, full: str) -> None:
     ("workdir", "image", "directory"),
     [("/a", ImageConfig(workdir="/b"), "/a"), ("", ImageConfig(workdir="/b"), "/b"), ("", None, "/")],
 )
-def test_a_process_runs_in_the_directory_that_was_given_last(
-    workdir: str, image: ImageConfig | None, directory: str
-) -> None:
+def test_the_containers_workdir_overrides_the_images(workdir: str, image: ImageConfig | None, directory: str) -> None:
     assert ContainerSpec("x", workdir=workdir, from_image=image).directory == directory
 
 
-def test_flags_alone_are_etcds_where_nothing_but_the_images_name_tells() -> None:
+def test_without_image_details_the_image_name_decides_whether_bare_flags_are_etcds() -> None:
     assert ContainerSpec("q.io/coreos/etcd:3").flags_alone
     assert not ContainerSpec("nginx").flags_alone
     assert not ContainerSpec("q.io/coreos/etcd:3", from_image=ImageConfig()).flags_alone
 
 
-def test_a_definition_of_another_runtime_is_none_of_ours() -> None:
+def test_a_definition_of_another_runtime_is_unsupported() -> None:
     assert container_spec(ContainerSpec(image="x")).image == "x"
     with pytest.raises(Unsupported, match="cannot create a container"):
         container_spec(UnitSpec("etcd", ("/usr/bin/etcd",)))
@@ -342,11 +342,11 @@ def test_a_definition_of_another_runtime_is_none_of_ours() -> None:
     ("value", "empty"),
     [("", True), (0, True), ({"a": [None]}, True), ("x", False), ([0, 1], False), ({"a": 0, "b": 1}, False)],
 )
-def test_what_says_nothing(value: object, empty: bool) -> None:
+def test_empty_inspect_values_are_recognised(value: object, empty: bool) -> None:
     assert is_empty(value) is empty
 
 
-def test_a_mount_of_which_little_is_said_is_a_volume() -> None:
+def test_a_mount_without_a_type_is_a_volume() -> None:
     """And a setting that is not known is none while it is empty."""
     assert read_mount({"Target": "/b", "Odd": None}) == Mount("volume", "", "/b")
     with pytest.raises(Unsupported, match=r"Mounts\.Odd"):

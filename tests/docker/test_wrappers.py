@@ -54,7 +54,7 @@ SEEN: dict[str, tuple[ContainerSpec, str, str]] = {
 
 
 @pytest.mark.parametrize("name", SEEN)
-def test_what_runs_is_read_through_a_wrapper(name: str) -> None:
+def test_etcd_settings_are_read_through_a_wrapper(name: str) -> None:
     container, member, data = SEEN[name]
     found = EtcdConfig.read(container)
     assert (found.name, found.data_dir) == (member, data)
@@ -63,7 +63,7 @@ def test_what_runs_is_read_through_a_wrapper(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", SEEN)
-def test_it_is_never_rewritten(name: str) -> None:
+def test_a_wrapped_command_is_never_rewritten(name: str) -> None:
     container = SEEN[name][0]
     for attempt in (
         lambda: EtcdConfig.of(container),
@@ -76,7 +76,7 @@ def test_it_is_never_rewritten(name: str) -> None:
         assert caught.value.hint
 
 
-def test_a_script_of_the_images_may_do_anything_before_etcd_starts() -> None:
+def test_an_images_start_script_marks_the_command_as_scripted() -> None:
     scripted = {name for name, (container, _, _) in SEEN.items() if EtcdConfig.read(container).scripted}
     assert scripted == {"kolla", "bitnami", "a script with nothing behind"}
     with pytest.raises(Unsupported, match="does not run etcd directly"):
@@ -101,13 +101,13 @@ def test_a_plain_command_is_not_opaque() -> None:
         "etcd --name *",
     ],
 )
-def test_what_a_shell_computes_is_not_guessed(script: str) -> None:
+def test_arguments_computed_by_a_shell_are_not_guessed(script: str) -> None:
     found = unwrap(["sh", "-c", script], {})
     assert found is not None
     assert found.argv is None
 
 
-def test_behind_a_script_etcds_words_begin_with_its_name() -> None:
+def test_arguments_after_a_wrapper_script_are_read_from_the_etcd_binary_on() -> None:
     found = unwrap(["/run.sh", "--quiet", "/bin/etcd", "--name=a"], {})
     assert found is not None and found.argv == ("/bin/etcd", "--name=a")
     nothing = unwrap(["sh", "-c", " "], {})
@@ -115,7 +115,7 @@ def test_behind_a_script_etcds_words_begin_with_its_name() -> None:
 
 
 @pytest.mark.parametrize("words", [("etcdctl", "get"), ("sleep", "9"), ("sh", "-c", "etcdctl get x"), ("backup",)])
-def test_what_is_no_server_is_none(words: tuple[str, ...]) -> None:
+def test_a_command_that_starts_no_etcd_server_is_not_etcd(words: tuple[str, ...]) -> None:
     assert not is_etcd(spec(*words))
 
 
@@ -157,7 +157,7 @@ def test_a_configuration_file_is_read_like_flags() -> None:
     assert "config-file" in found.opaque
 
 
-def test_by_the_variable_too_and_not_without_the_file() -> None:
+def test_a_config_file_named_by_a_variable_is_used_and_must_be_readable() -> None:
     container = spec("etcd", env=("ETCD_CONFIG_FILE=/etc/etcd.yml",))
     assert EtcdConfig.read(container, "name: n1").name == "n1"
     with pytest.raises(Unsupported, match="could not be read"):
@@ -175,20 +175,20 @@ def test_by_the_variable_too_and_not_without_the_file() -> None:
         ("x: " + "y" * (1 << 20), "more than 1 MB"),
     ],
 )
-def test_a_file_that_is_none_is_named(text: str, said: str) -> None:
+def test_an_invalid_config_file_is_named(text: str, said: str) -> None:
     with pytest.raises(Unsupported, match=said) as caught:
         flags_of(text, "/etc/etcd.yml")
     assert "/etc/etcd.yml" in caught.value.message
 
 
-def test_a_file_as_long_as_may_be_is_read(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_config_file_size_limit_is_exact(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(config_file, "MOST_BYTES", 7)
     assert flags_of("name: a", "/f") == {"name": "a"}
     with pytest.raises(Unsupported, match="it has more than"):
         flags_of("name: ab", "/f")
 
 
-def test_durations_are_nanoseconds_there_and_what_is_empty_is_not_given() -> None:
+def test_config_file_durations_are_nanoseconds_and_empty_values_are_unset() -> None:
     text = "grpc-keepalive-min-time: 5000000000\nauto-compaction-timeout: 5s\nelection-timeout: 5000\nwal-dir: ''"
     assert flags_of(text, "/f") == {
         "grpc-keepalive-min-time": "5000000000ns",
@@ -197,7 +197,7 @@ def test_durations_are_nanoseconds_there_and_what_is_empty_is_not_given() -> Non
     }
 
 
-def test_a_shell_before_a_file_is_told_first() -> None:
+def test_a_shell_wrapper_is_reported_before_a_config_file() -> None:
     assert EtcdConfig.read(spec("sh", "-c", "etcd --config-file=/f"), "name: n1").opaque.startswith("sh -c")
 
 
@@ -219,7 +219,7 @@ def test_an_empty_file_has_only_defaults() -> None:
         (("CMD", "etcdctl", "endpoint", "health"), False),
     ],
 )
-def test_a_joiner_does_without_a_check_that_docker_run_cannot_be_given(
+def test_a_joiner_drops_a_health_check_that_docker_run_cannot_express(
     test: tuple[str, ...] | None, writable: bool
 ) -> None:
     from dataclasses import replace

@@ -120,7 +120,7 @@ def test_neither_the_password_nor_the_s3_secret_gets_out(fleet, tmp_path, monkey
 @pytest.mark.parametrize(
     ("version", "runtime", "method"), [("3.3.25", "docker", "reset"), ("3.6.14", "systemd", "reseed")]
 )
-def test_with_a_password(fleet, monkeypatch, version, runtime, method):
+def test_commands_work_with_the_etcd_password_and_refuse_a_wrong_one(fleet, monkeypatch, version, runtime, method):
     lab, tool = fleet(3, version, runtime=runtime)
     keys = enable(lab)
     assert "ETCDCTL_USER" in tool.run("check", "--json").out

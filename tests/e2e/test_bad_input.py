@@ -30,7 +30,7 @@ def with_inventory(tool: Tool, tmp_path: Path, old: str, new: str) -> Tool:
 
 
 @pytest.mark.slow
-def test_healthy_and_degraded(fleet: Fleet) -> None:
+def test_a_healthy_or_degraded_cluster_is_not_reset(fleet: Fleet) -> None:
     """A healthy cluster is left alone; a member that is stopped makes it degraded, and is no reason for a reset."""
     lab, tool = fleet(3)
     before = everything(lab)
@@ -53,7 +53,7 @@ def test_healthy_and_degraded(fleet: Fleet) -> None:
 
 
 @pytest.mark.slow
-def test_names_that_are_not_there(fleet: Fleet) -> None:
+def test_an_unknown_host_in_dead_or_survivor_exits_3(fleet: Fleet) -> None:
     """No such host in --dead or --survivor."""
     lab, tool = fleet(3)
     lab.shell("etcd2", "docker stop etcd")
@@ -66,7 +66,7 @@ def test_names_that_are_not_there(fleet: Fleet) -> None:
     assert everything(lab) == before
 
 
-def test_unknown_and_changed_host_keys(fleet: Fleet, tmp_path: Path) -> None:
+def test_unknown_and_changed_host_keys_block_the_login(fleet: Fleet, tmp_path: Path) -> None:
     """A host whose key is not known, or another one, is never logged in to: it is a row, and it blocks."""
     lab, tool = fleet(3)
     known = tmp_path / "known_hosts"
@@ -84,7 +84,7 @@ def test_unknown_and_changed_host_keys(fleet: Fleet, tmp_path: Path) -> None:
     assert ran.code == 12, ran.err
 
 
-def test_wrong_login_and_no_sudo(fleet: Fleet, tmp_path: Path) -> None:
+def test_a_rejected_login_and_missing_sudo_are_reported(fleet: Fleet, tmp_path: Path) -> None:
     """A login that is refused, and one that may not sudo, are told as such; one that may works as root does."""
     _, tool = fleet(3)
     user = next(line for line in tool.inventory.read_text().splitlines() if line.startswith("user"))
@@ -99,7 +99,7 @@ def test_wrong_login_and_no_sudo(fleet: Fleet, tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_no_engine_on_a_node(fleet: Fleet) -> None:
+def test_an_unresponsive_docker_blocks_the_recovery(fleet: Fleet) -> None:
     """Where docker does not answer nothing can be stopped, so its voter is not accounted for."""
     lab, tool = fleet(3)
     lab.stop_dockerd("etcd2")
@@ -115,7 +115,7 @@ def test_no_engine_on_a_node(fleet: Fleet) -> None:
 
 
 @pytest.mark.slow
-def test_no_etcd_container_anywhere(fleet: Fleet) -> None:
+def test_recover_is_refused_if_no_host_has_an_etcd_container(fleet: Fleet) -> None:
     """Without any container nobody knows the command: refused, and the data stays where it is."""
     lab, tool = fleet(3)
     for host in lab.hosts:
@@ -127,7 +127,7 @@ def test_no_etcd_container_anywhere(fleet: Fleet) -> None:
     assert everything(lab) == before
 
 
-def test_members_of_two_clusters(fleet: Fleet) -> None:
+def test_members_of_two_clusters_block_the_recovery(fleet: Fleet) -> None:
     """etcd3 was set up as a cluster of its own: the evidence contradicts itself."""
     lab, tool = fleet(3)
     lab.shell("etcd3", "docker stop etcd; rm -rf /var/lib/etcd/member")

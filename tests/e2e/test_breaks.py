@@ -61,7 +61,7 @@ def recover(lab: Lab, tool: Tool, *words: str) -> Ran:
     return tool.run("recover", "--yes", lab.name, *words)
 
 
-def test_1_one_wiped_and_ones_network_cut(fleet: Fleet) -> None:
+def test_one_wiped_and_one_partitioned_member_are_recovered(fleet: Fleet) -> None:
     lab, tool = fleet()
     keys = written(lab)
     wiped_and_cut(lab)
@@ -77,7 +77,7 @@ def test_1_one_wiped_and_ones_network_cut(fleet: Fleet) -> None:
     assert_brought_back(lab, tool, keys)
 
 
-def test_2_two_powered_off_and_their_disks_wiped(fleet: Fleet) -> None:
+def test_two_powered_off_and_wiped_members_are_recovered(fleet: Fleet) -> None:
     lab, tool = fleet()
     keys = written(lab)
     lab.power_off("etcd2", "etcd3")
@@ -93,7 +93,7 @@ def test_2_two_powered_off_and_their_disks_wiped(fleet: Fleet) -> None:
     assert_brought_back(lab, tool, keys)
 
 
-def test_3_all_stopped_and_none_starts_by_itself(fleet: Fleet) -> None:
+def test_all_members_stopped_are_started_with_the_same_membership(fleet: Fleet) -> None:
     lab, tool = fleet()
     keys = written(lab)
     before = lab.etcdctl("etcd1", "member", "list").stdout
@@ -105,7 +105,7 @@ def test_3_all_stopped_and_none_starts_by_itself(fleet: Fleet) -> None:
     assert_all_there(lab, tool, keys)
 
 
-def test_4_wiped_and_cut_but_mended_first(fleet: Fleet) -> None:
+def test_one_wiped_and_one_reconnected_member_are_recovered(fleet: Fleet) -> None:
     lab, tool = fleet()
     keys = written(lab)
     wiped_and_cut(lab)
@@ -113,7 +113,7 @@ def test_4_wiped_and_cut_but_mended_first(fleet: Fleet) -> None:
     assert_brought_back(lab, tool, keys)
 
 
-def test_5_two_disks_are_full(fleet: Fleet) -> None:
+def test_two_full_disks_are_named_and_recover_succeeds_once_there_is_space(fleet: Fleet) -> None:
     """The full disks are named, with what to do; once there is space the same command ends it."""
     lab, tool = fleet()
     keys = written(lab)
@@ -131,7 +131,7 @@ def test_5_two_disks_are_full(fleet: Fleet) -> None:
     assert_brought_back(lab, tool, keys)
 
 
-def test_7_a_stale_copy_on_one_and_another_wiped(fleet: Fleet) -> None:
+def test_one_stale_and_one_wiped_member_are_recovered(fleet: Fleet) -> None:
     lab, tool = fleet()
     lab.shell("etcd2", f"docker stop etcd; cp -a {MEMBER} /var/lib/older; docker start etcd")
     lab.wait_healthy()
@@ -152,7 +152,7 @@ def test_7_a_stale_copy_on_one_and_another_wiped(fleet: Fleet) -> None:
     assert_all_there(lab, tool, keys)
 
 
-def test_8_two_emptied_and_a_forced_container_made_by_hand(fleet: Fleet) -> None:
+def test_a_manual_force_new_cluster_beside_two_wiped_members_blocks_until_a_restore(fleet: Fleet) -> None:
     """Its start cuts off what was not known to be decided, which then is in one database only: who joins would lack it."""
     lab, tool = fleet()
     keys = lose_two(lab)
@@ -172,7 +172,7 @@ def test_8_two_emptied_and_a_forced_container_made_by_hand(fleet: Fleet) -> None
     assert_all_there(lab, tool, keys)
 
 
-def test_9_the_container_is_renamed_on_one_and_removed_on_another(fleet: Fleet) -> None:
+def test_a_renamed_and_a_removed_container_are_recovered_under_their_name(fleet: Fleet) -> None:
     lab, tool = fleet()
     keys = written(lab)
     lab.shell("etcd2", "docker stop etcd; docker rename etcd etcd-old-58")
@@ -183,7 +183,7 @@ def test_9_the_container_is_renamed_on_one_and_removed_on_another(fleet: Fleet) 
         assert lab.shell(name, "docker ps --all --format '{{.Names}}'").split() == ["etcd"]
 
 
-def test_10_a_certificate_is_gone_and_a_key_is_empty(fleet: Fleet) -> None:
+def test_a_missing_certificate_and_an_empty_key_are_named_before_any_wait(fleet: Fleet) -> None:
     """Both files are named before anything waits; put back, the same command ends it."""
     lab, tool = fleet()
     keys = written(lab)
@@ -204,7 +204,7 @@ def test_10_a_certificate_is_gone_and_a_key_is_empty(fleet: Fleet) -> None:
     assert_brought_back(lab, tool, keys)
 
 
-def test_11_the_engine_is_stopped_on_two(fleet: Fleet) -> None:
+def test_stopped_docker_daemons_are_named_without_advising_dead(fleet: Fleet) -> None:
     """The cause is named, and nobody is told to declare a host dead that answers."""
     lab, tool = fleet()
     keys = written(lab)
@@ -234,7 +234,7 @@ def test_13_a_finished_run_is_undone_and_then_recovered(fleet: Fleet) -> None:
     assert_brought_back(lab, tool, keys)
 
 
-def test_15_a_living_host_with_the_best_log_is_called_dead(fleet: Fleet) -> None:
+def test_a_reachable_host_with_the_latest_wal_cannot_be_declared_dead(fleet: Fleet) -> None:
     """Refused, with how far its log is ahead; without that word every key comes back."""
     lab, tool = fleet()
     lab.client().fill("/first/", 6)
@@ -253,7 +253,7 @@ def test_15_a_living_host_with_the_best_log_is_called_dead(fleet: Fleet) -> None
     assert_brought_back(lab, tool, keys)
 
 
-def test_12_the_terminal_is_closed_in_the_middle(fleet: Fleet) -> None:
+def test_a_recovery_resumes_after_its_terminal_was_closed(fleet: Fleet) -> None:
     """Ctrl-C says what was being done and what to type; the same command goes on."""
     lab, tool = fleet()
     keys = lose_two(lab)

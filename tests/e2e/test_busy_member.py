@@ -32,7 +32,7 @@ class Overtaken:
         return self.transport.batch(host, commands)
 
 
-def test_the_survey_and_the_comparison_with_a_backup(fleet):
+def test_a_busy_members_database_is_surveyed_and_compared_with_a_backup(fleet):
     lab, __ = fleet(1, "3.5.16")
     lab.client().fill("/bulk/", 1500, 3000)
     lab.client().put("/mark", "the-same-value")

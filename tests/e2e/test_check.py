@@ -20,7 +20,7 @@ def checked(tool: Tool, *words: str) -> tuple[int, dict[str, Any], list[str]]:
 
 
 @pytest.mark.slow
-def test_a_healthy_day_a_policy_that_was_taken_and_a_host_that_is_away(fleet: Fleet) -> None:
+def test_check_reports_missing_snapshots_a_removed_restart_policy_and_a_dead_host(fleet: Fleet) -> None:
     lab, tool = fleet(3, "3.4.23")
     code, _, bad = checked(tool)
     assert (code, bad) == (10, ["snapshots"]), "a fresh fleet lacks a snapshot, and nothing else"

@@ -61,7 +61,7 @@ def await_log(lab, command, text):
 
 
 @pytest.mark.parametrize("target", ["REJECT", pytest.param("DROP", marks=pytest.mark.slow)])
-def test_peers_behind_a_firewall(fleet, tmp_path, target):
+def test_a_firewall_between_peers_is_named_as_the_cause(fleet, tmp_path, target):
     lab, _ = fleet(3)
     operator, keys = Newcomer(lab, tmp_path), with_a_past(lab)
     try:
@@ -121,7 +121,7 @@ def follow_until_etcd_is_back(operator, screen):
 
 
 @pytest.mark.slow
-def test_a_containerd_that_does_not_start(newcomer):
+def test_a_containerd_that_does_not_start_is_named_as_the_cause(newcomer):
     lab, operator = newcomer(1, "3.5.16", runtime="static-pod")
     keys = with_a_past(lab)
     lab.shell("etcd1", "echo '[broken' >>/etc/containerd/config.toml")
@@ -175,7 +175,7 @@ def certify(lab, spec, authority):
 
 
 @pytest.mark.slow
-def test_members_that_trust_different_cas(newcomer):
+def test_members_that_trust_different_cas_are_diagnosed(newcomer):
     lab, operator = newcomer(3, "3.5.16")
     keys, authority = with_a_past(lab), pki.Authority()
     for spec, its_own in zip(lab.state.hosts[1:], (authority, pki.Authority()), strict=True):
@@ -220,7 +220,7 @@ def moved(spec):
 
 
 @pytest.mark.slow
-def test_a_kubeadm_host_with_another_address(newcomer):
+def test_a_changed_address_of_a_kubeadm_host_is_named_as_the_cause(newcomer):
     lab, operator = newcomer(1, "3.5.16", runtime="static-pod")
     keys, old = with_a_past(lab), lab.state.hosts[0]
     new, authority = moved(old), pki.Authority()
@@ -237,7 +237,7 @@ def test_a_kubeadm_host_with_another_address(newcomer):
 
 
 @pytest.mark.slow
-def test_all_hosts_have_other_addresses_and_containers_made_for_them(newcomer):
+def test_a_cluster_recreated_on_new_addresses_is_recovered(newcomer):
     lab, operator = newcomer(3, "3.5.30")
     keys, authority = with_a_past(lab), pki.Authority()
     hosts = [moved(spec) for spec in lab.state.hosts]
@@ -297,7 +297,7 @@ def issue_by_kubeadm(lab, seconds):
 @pytest.mark.slow
 @types(manual.kubeadm_renew_certificates, manual.kubeadm_renew_kubelet)
 @pytest.mark.parametrize("seconds", [pytest.param(45, id="while-running"), pytest.param(-3600, id="while-powered-off")])
-def test_kubeadms_certificates_expire(newcomer, seconds):
+def test_expired_kubeadm_certificates_are_diagnosed(newcomer, seconds):
     lab, operator = newcomer(1, "3.5.16", **KUBEADM)
     operator = operator.with_sudo_password()
     keys = with_a_past(lab)
@@ -320,7 +320,7 @@ def test_kubeadms_certificates_expire(newcomer, seconds):
 
 
 @pytest.mark.slow
-def test_a_login_without_root_is_told_the_command_with_sudo(newcomer):
+def test_a_non_root_login_is_shown_the_command_with_sudo(newcomer):
     lab, operator = newcomer(1, "3.5.16")
     refused = operator.type(f"fleetrecover init --from ops@{lab.hosts[0].address} --cluster prod")
     assert refused.code == 3
@@ -337,7 +337,7 @@ def test_an_unknown_host_key_and_its_advice_are_printed_once(newcomer):
 
 
 @pytest.mark.slow
-def test_what_is_not_supported_is_said_by_init_and_diagnose(newcomer):
+def test_init_and_diagnose_report_unsupported_setups(newcomer):
     """The lab has no scheduler, so the labels and directories of the pod are made by hand."""
     lab, operator = newcomer(1, "3.5.16")
     spec = lab.state.hosts[0]

@@ -46,7 +46,7 @@ def damage(lab, data):
     lab.shell("etcd1", f"docker kill {NAME}; dd if=/dev/zero of={data}/member/snap/db bs=4096 count=2 conv=notrunc")
 
 
-def test_milvus_has_no_name_and_no_peer_flags(newcomer):
+def test_a_milvus_etcd_without_name_or_peer_flags_is_supported(newcomer):
     lab, operator = bare_host(newcomer, "3.5.16")
     flags = "-advertise-client-urls=http://127.0.0.1:2379 -listen-client-urls http://0.0.0.0:2379 --data-dir /etcd"
     image = rke.image_name(lab.version)
@@ -104,7 +104,7 @@ def run_scripted(lab, volume, rest):
 
 
 @pytest.mark.parametrize(("home", "volume"), [("/opt/bitnami", "/bitnami/etcd"), ("/opt/other", "/srv/store")])
-def test_what_needs_no_change_to_a_scripted_container_works(newcomer, home, volume):
+def test_operations_that_leave_a_scripted_container_unchanged_work(newcomer, home, volume):
     lab, operator = bare_host(newcomer, "3.4.23")
     run_scripted(lab, volume, scripted_image(lab, home, f"{volume}/data"))
     write(lab, [*KEYS, "/gone"])

@@ -38,20 +38,20 @@ def three(crio_lab: Lab, tmp_path: Path) -> tuple[Lab, Tool]:
     return pods.afresh(crio_lab, tmp_path)
 
 
-def test_the_contract(three: tuple[Lab, Tool]) -> None:
-    pods.test_the_contract(three)
+def test_crio_meets_the_runtime_contract(three: tuple[Lab, Tool]) -> None:
+    pods.test_static_pods_meet_the_runtime_contract(three)
 
 
 @pytest.mark.parametrize("method", ["reseed", "reset"])
-def test_two_disks_of_three_are_lost(three: tuple[Lab, Tool], method: str) -> None:
-    pods.test_two_disks_of_three_are_lost(three, method, "3.5.30")
+def test_two_lost_disks_of_three_are_recovered(three: tuple[Lab, Tool], method: str) -> None:
+    pods.test_two_lost_disks_of_three_are_recovered_and_undone(three, method, "3.5.30")
 
 
 def test_a_host_without_a_manifest_gets_one_of_its_own(three: tuple[Lab, Tool]) -> None:
     pods.test_a_host_without_a_manifest_gets_one_of_its_own(three)
 
 
-def test_a_cluster_with_both_engines(tmp_path: Path) -> None:
+def test_a_cluster_mixing_crio_and_containerd_is_recovered(tmp_path: Path) -> None:
     """A host with CRI-O is made anew after one with containerd, and is given its image."""
     kinds = "static-pod,static-pod,cri-o"
     lab = Lab.up(f"engines-{os.getpid()}", nodes=3, etcd="3.5.30", runtime=kinds, election=ELECTION)

@@ -85,7 +85,7 @@ def everything_is_there(lab: Lab, tool: Tool, written: dict[str, str]) -> None:
     assert checked.code == 0, checked.out
 
 
-def test_mount_point_symbolic_link_and_another_user(fleet: Fleet) -> None:
+def test_recovery_handles_a_mount_point_a_symlink_and_a_non_root_etcd(fleet: Fleet) -> None:
     """etcd is not root; the survivor's data has a filesystem of its own, a joiner's is behind a link, one's is not there.
 
     etcd's user may read and write the copy and a joiner's new data, and nothing that we keep; undo brings back what was.
@@ -118,7 +118,7 @@ def test_mount_point_symbolic_link_and_another_user(fleet: Fleet) -> None:
         assert lab.shell("etcd2", "readlink /var/lib/etcd").strip() == "/opt/etcd-data"
 
 
-def test_no_space_for_a_copy(fleet: Fleet) -> None:
+def test_too_little_space_is_refused_and_a_work_dir_solves_it(fleet: Fleet) -> None:
     """It is said how much is missing and what can be done; with --work-dir it is done, and taken back again."""
     lab, tool = fleet(3)
     written = lose_two(lab)
@@ -145,7 +145,7 @@ def test_no_space_for_a_copy(fleet: Fleet) -> None:
         assert lab.shell("etcd1", f"ls {kept}").split() == ["original", "withdrawn"]
 
 
-def test_a_copy_that_takes_no_space(fleet: Fleet) -> None:
+def test_a_reflink_copy_needs_no_work_dir_on_a_nearly_full_disk(fleet: Fleet) -> None:
     """On btrfs there is not enough for a copy, and it needs none: it is tried, and then done, without --work-dir."""
     make = shutil.which("mkfs.btrfs")
     if make is None:
@@ -165,7 +165,7 @@ def test_a_copy_that_takes_no_space(fleet: Fleet) -> None:
         assert tree_hash(lab, "etcd1", f"{ROOTS['etcd1']}/{done['run']}/original/member") == before
 
 
-def test_data_that_is_not_all_in_one_place(fleet: Fleet) -> None:
+def test_a_survivor_whose_wal_is_a_symlink_or_mount_point_is_refused(fleet: Fleet) -> None:
     """The log on a disk of its own: no copy of a link is a copy, so the survivor is refused, before anything is touched."""
     lab, tool = fleet(3)
     lose_two(lab)

@@ -188,7 +188,7 @@ def test_snapshots_go_both_ways_with_the_inventory_that_init_writes(fleet: Fleet
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("own", "start"), [("k3s", False), ("rke2", True)])
-def test_two_disks_of_three_are_lost(fleet: Fleet, own: str, start: bool) -> None:
+def test_two_lost_disks_of_three_are_recovered_and_undone(fleet: Fleet, own: str, start: bool) -> None:
     """Whole by its own service, nothing lost, whole again after a power cut, and taken back, byte for byte where none ran."""
     lab, tool = fleet(3, "3.5.30", runtime=own)
     before = definitions(lab, own)
@@ -209,7 +209,9 @@ def test_two_disks_of_three_are_lost(fleet: Fleet, own: str, start: bool) -> Non
 
 @pytest.mark.slow
 @pytest.mark.parametrize("has_token", [True, False])
-def test_a_first_server_that_has_bootstrapped_a_new_cluster(fleet: Fleet, tmp_path: Path, has_token: bool) -> None:
+def test_a_first_server_that_bootstrapped_a_new_cluster_is_recovered_and_undone(
+    fleet: Fleet, tmp_path: Path, has_token: bool
+) -> None:
     """Its data directory is named in a drop-in only, and it has another cluster's certificates. Without a token, it rejoins."""
     lab, tool = fleet(3, "3.5.30", runtime="k3s")
     server, config = "/var/lib/etcd/k3s/server", "/etc/rancher/k3s/config.yaml"
@@ -237,7 +239,7 @@ def test_a_first_server_that_has_bootstrapped_a_new_cluster(fleet: Fleet, tmp_pa
 
 
 @pytest.mark.slow
-def test_an_etcd_that_its_service_has_left_running(fleet: Fleet) -> None:
+def test_an_etcd_left_running_by_a_stopped_rke2_service_is_detected_and_recovered(fleet: Fleet) -> None:
     """`systemctl stop rke2-server` ends no etcd: it is seen to run, and is ended gently before its data are moved."""
     lab, tool = fleet(3, "3.5.30", runtime="rke2")
     for host in lab.hosts:

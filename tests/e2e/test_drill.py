@@ -26,7 +26,7 @@ pytestmark = pytest.mark.lab
 @pytest.mark.parametrize(
     ("words", "method"), [((), "reseed"), pytest.param(("--method", "reset"), "reset", marks=pytest.mark.slow)]
 )
-def test_the_drill_goes_either_way(tmp_path: Path, words: tuple[str, ...], method: str) -> None:
+def test_the_drill_recovers_every_key_with_either_method(tmp_path: Path, words: tuple[str, ...], method: str) -> None:
     """What `make drill` runs, and `make drill ARGS="--method reset"`."""
     tool = Tool(tmp_path / "none.toml", tmp_path / "state")
     ran = tool.run("drill", "--json", "--name", f"w{os.getpid()}", *words)
@@ -49,7 +49,7 @@ def test_the_drill_does_not_take_an_open_peer_port_for_a_started_member(fleet: F
 
 
 @pytest.mark.slow
-def test_a_drill_beside_the_leftover_of_a_killed_one(tmp_path: Path) -> None:
+def test_a_drill_cleans_up_after_a_killed_drill(tmp_path: Path) -> None:
     """Killed in the middle, the next one, of the program as `uv tool install` leaves it, clears up, and shows that not one
     acknowledged key is missing.
     """
@@ -73,7 +73,7 @@ def test_a_drill_beside_the_leftover_of_a_killed_one(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_a_drill_that_a_person_plays(tmp_path: Path) -> None:
+def test_an_interactive_drill_scores_the_typed_commands(tmp_path: Path) -> None:
     """On a terminal of its own: a prompt, one wrong step, the right one, `exit`, and the score of just that.
 
     One disk is an older copy of itself, another is gone; every write is on the third.
@@ -117,7 +117,7 @@ def fab(tool: Tool, *words: str) -> subprocess.CompletedProcess[str]:
 
 
 @pytest.mark.parametrize("nodes", [2, pytest.param(3, marks=pytest.mark.slow)])
-def test_step_by_step_with_fabric(fleet: Fleet, nodes: int) -> None:
+def test_fab_tasks_recover_step_by_step_and_refuse_a_wrong_order(fleet: Fleet, nodes: int) -> None:
     """Every step by hand, in order; a step that is not its turn is refused and changes nothing. `recover` does the rest."""
     lab, tool = fleet(nodes)
     acknowledged, _, others = lose_disks(lab)

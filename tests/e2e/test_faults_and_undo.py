@@ -9,5 +9,5 @@ from tests.e2e.faults import some_cells, some_version
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600), pytest.mark.slow]
 
 
-def test_undo_puts_all_back() -> None:
+def test_undo_restores_everything_after_an_injected_fault() -> None:
     some_cells(some_version("undo"), undo=True)

@@ -39,7 +39,7 @@ def lose_two_and_kill_the_recovery(lab: Lab, tool: Tool) -> None:
 
 
 @pytest.mark.slow
-def test_fenced_nodes_stay_down_whoever_tries(fleet: Fleet) -> None:
+def test_fenced_nodes_stay_down_through_reboots_and_start_attempts(fleet: Fleet) -> None:
     """A reboot, a restart of dockerd, and what Rancher's agent or a person would type; then the same command finishes."""
     lab, tool = fleet(3, "3.4.23")
     keys = lab.client().fill("/before/", 200)
@@ -64,7 +64,7 @@ def test_fenced_nodes_stay_down_whoever_tries(fleet: Fleet) -> None:
 
 
 @pytest.mark.slow
-def test_an_etcd_that_its_engine_has_lost_sight_of(fleet: Fleet) -> None:
+def test_an_etcd_process_that_docker_lost_track_of_is_fenced(fleet: Fleet) -> None:
     """An engine that died in the middle of a start calls stopped what writes to the data, and cannot start it any more."""
     lab, tool = fleet(3, "3.5.30")
     keys = lab.client().fill("/before/", 200)
@@ -86,7 +86,7 @@ def test_an_etcd_that_its_engine_has_lost_sight_of(fleet: Fleet) -> None:
 
 
 @pytest.mark.slow
-def test_rke_that_makes_the_container_anew_in_the_middle(fleet: Fleet) -> None:
+def test_a_container_that_rke_recreates_during_the_run_is_fenced_too(fleet: Fleet) -> None:
     """`rke up` finds no container named etcd and runs a new one, on the emptied directory: that one is set aside, too."""
     lab, tool = fleet(3, "3.5.30")
     keys = lab.client().fill("/before/", 200)
@@ -103,7 +103,7 @@ def test_rke_that_makes_the_container_anew_in_the_middle(fleet: Fleet) -> None:
 
 
 @pytest.mark.slow
-def test_two_that_were_declared_dead_come_back(fleet: Fleet) -> None:
+def test_two_hosts_declared_dead_return_and_rejoin_as_new_members(fleet: Fleet) -> None:
     """Found, said loudly, not taken for members; the same command makes new ones of them, and the old data is kept."""
     lab, tool = fleet(3, "3.5.30")
     keys = lab.client().fill("/before/", 200)

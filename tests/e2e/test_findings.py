@@ -40,7 +40,7 @@ def expired_certificate() -> bytes:
 
 
 @pytest.mark.slow
-def test_certificates_routes_space_and_policies(fleet: Fleet) -> None:
+def test_certificate_network_space_and_restart_policy_problems_are_found(fleet: Fleet) -> None:
     """A running cluster: etcd has its certificate in memory and its connections open, and would not come back."""
     lab, tool = fleet(3, "3.4.23")
     spec = {host.name: host for host in lab.state.hosts}

@@ -100,7 +100,7 @@ def test_on_k3s_history_needs_no_etcdctl_and_undelete_brings_it(fleet):
 
 
 @SLOW
-def test_a_moment_before_the_wal_is_refused_and_taken_from_the_snapshot_alone(fleet):
+def test_undelete_from_before_the_wal_is_refused_unless_a_snapshot_is_named(fleet):
     lab, tool = fleet(1, "3.5.16")
     written = lab.client().fill("/app/", 20)
     saved(tool, "old")

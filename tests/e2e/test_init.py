@@ -47,7 +47,7 @@ def init(lab: Lab, home: Path, *words: str, known_hosts: Path | None = None) -> 
 
 
 @pytest.mark.slow
-def test_from_a_node_that_serves_and_from_one_that_is_alone(fleet: Fleet, tmp_path: Path) -> None:
+def test_init_works_from_a_node_with_or_without_quorum(fleet: Fleet, tmp_path: Path) -> None:
     lab, _ = fleet(3, "3.4.23")
     addresses = [spec.address for spec in lab.state.hosts]
     made = tmp_path / "hosts.toml"

@@ -95,7 +95,7 @@ def test_a_snapshot_from_before_a_key_rotation_is_refused_until_the_key_is_back(
 
 
 @pytest.mark.slow
-def test_a_schedule_a_members_database_and_a_host_without_a_manifest(fleet: Fleet) -> None:
+def test_kubeadm_restores_from_a_members_database_and_onto_a_host_without_a_manifest(fleet: Fleet) -> None:
     """On the mock kubelet, and on 3.4, whose revision is raised by a patch."""
     lab, tool = fleet(1, "3.4.23", runtime="static-pod")
     lab.client().fill("/k/", 50)

@@ -83,7 +83,7 @@ def make_odd(lab: Lab) -> None:
             path.write_bytes(text.encode("latin-1"))
 
 
-def test_every_host_with_another_login_shell(fleet: Fleet, odd: list[Lab]) -> None:
+def test_recovery_works_with_a_different_login_shell_on_each_host(fleet: Fleet, odd: list[Lab]) -> None:
     """fish, tcsh, busybox's ash, a .bashrc that sleeps and talks, and one that changes what words mean."""
     missing = sorted({shell for shell in SHELLS.values() if not have(shell)})
     if missing:

@@ -67,7 +67,7 @@ def nothing_of_ours_is_left(lab: Lab) -> None:
         lab.shell(name, f'for i in 1 2 3 4 5 6 7 8 9; do [ -n "$({left})" ] || exit 0; sleep 0.5; done; {left}; exit 1')
 
 
-def test_of_the_docker_group(fleet: Fleet, tmp_path: Path) -> None:
+def test_a_docker_group_login_recovers_without_sudo(fleet: Fleet, tmp_path: Path) -> None:
     """Without sudo, all killed and two disks lost: everything is done through the engine, and nothing of that is left."""
     lab, tool = fleet(3)
     in_the_docker_group(lab, "nosudo")
@@ -93,7 +93,7 @@ def without_nsenter(lab: Lab) -> Iterator[None]:
             lab.shell(name, "mv /usr/bin/nsenter.away /usr/bin/nsenter")
 
 
-def test_of_the_docker_group_alone(fleet: Fleet, tmp_path: Path) -> None:
+def test_a_docker_group_login_that_cannot_become_root_changes_nothing(fleet: Fleet, tmp_path: Path) -> None:
     """Where that does not help: every command says so before anything else, and changes nothing; as root all goes on."""
     lab, tool = fleet(3)
     in_the_docker_group(lab, "nosudo")
@@ -130,7 +130,9 @@ def test_of_the_docker_group_alone(fleet: Fleet, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("lines", [('user = "ops"', "sudo = true"), ('user = "nosudo"', OPENSSH)])
-def test_all_of_it(fleet: Fleet, tmp_path: Path, lines: tuple[str, ...]) -> None:
+def test_a_non_root_login_can_recover_undo_save_and_restore(
+    fleet: Fleet, tmp_path: Path, lines: tuple[str, ...]
+) -> None:
     """A login that is not root, with sudo or docker: recovered whole, undone, recovered again, a snapshot saved and restored."""
     lab, tool = fleet(3)
     in_the_docker_group(lab, "nosudo")

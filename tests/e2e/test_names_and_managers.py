@@ -36,7 +36,7 @@ def back_to_etcd(lab: Lab) -> None:
         lab.shell(host, f"docker rename {host} etcd || true")
 
 
-def test_each_container_under_its_own_name(fleet: Fleet) -> None:
+def test_containers_with_different_names_are_recovered_under_those_names(fleet: Fleet) -> None:
     """etcd1, etcd2, etcd3, and the inventory says nothing: found by what runs, recovered whole, and called so again."""
     lab, tool = fleet(3, "3.5.30")
     leader = leader_of(lab)

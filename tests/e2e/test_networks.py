@@ -75,7 +75,7 @@ def until(tool: Tool, event: str, **fields: str) -> None:
 
 
 @pytest.mark.slow
-def test_the_jump_host_drops_in_the_middle(fleet: Fleet, tmp_path: Path) -> None:
+def test_a_recovery_survives_a_jump_host_outage(fleet: Fleet, tmp_path: Path) -> None:
     """While the reset runs, all connections break and the jump host is away for a moment: the same run goes on.
 
     And on the hosts there is MaxSessions 1, and a sudo that takes its time.
@@ -107,7 +107,7 @@ def test_the_jump_host_drops_in_the_middle(fleet: Fleet, tmp_path: Path) -> None
 
 
 @pytest.mark.slow
-def test_hosts_that_say_nothing_and_a_sudo_that_hangs(fleet: Fleet, tmp_path: Path) -> None:
+def test_silent_hosts_and_a_hanging_sudo_are_reported_as_timeouts(fleet: Fleet, tmp_path: Path) -> None:
     """One accepts TCP and is silent, on another sudo never returns: rows that say what was waited for, and how long."""
     lab, tool = fleet(3)
     with proxied((lab.host("etcd3").address, 22)) as [proxy], sudo_that_takes(lab, "etcd2", 1000):
@@ -126,7 +126,7 @@ def test_hosts_that_say_nothing_and_a_sudo_that_hangs(fleet: Fleet, tmp_path: Pa
 
 
 @pytest.mark.slow
-def test_slow_lossy_one_session_and_a_slow_sudo(fleet: Fleet, tmp_path: Path) -> None:
+def test_a_recovery_survives_a_lossy_link_max_sessions_1_and_a_slow_sudo(fleet: Fleet, tmp_path: Path) -> None:
     """Everything at once, on every host: 30 ms each way, connections that break, MaxSessions 1, and sudo takes its time."""
     lab, tool = fleet(3)
     written = lose_two(lab)
@@ -146,7 +146,7 @@ def test_slow_lossy_one_session_and_a_slow_sudo(fleet: Fleet, tmp_path: Path) ->
 
 
 @pytest.mark.slow
-def test_connections_that_hang_in_the_middle(fleet: Fleet, tmp_path: Path) -> None:
+def test_a_recovery_survives_hung_connections(fleet: Fleet, tmp_path: Path) -> None:
     """TCP acknowledges and nothing passes: noticed after half a minute without a sign of life, and looked at anew."""
     lab, tool = fleet(3)
     written = lose_two(lab)
@@ -166,7 +166,7 @@ def test_connections_that_hang_in_the_middle(fleet: Fleet, tmp_path: Path) -> No
 
 
 @pytest.mark.slow
-def test_an_sshd_that_freezes_after_the_reset(fleet: Fleet, tmp_path: Path) -> None:
+def test_a_joiner_with_a_frozen_sshd_is_left_out_and_added_by_the_next_recover(fleet: Fleet, tmp_path: Path) -> None:
     """A joiner's sshd hangs for good: the others serve, it is said who is missing, and the same command finishes later."""
     lab, tool = fleet(3)
     written = lose_two(lab)

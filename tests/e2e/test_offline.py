@@ -26,7 +26,7 @@ def without_run(document: dict[str, Any]) -> Any:
     return lasting(json.loads(json.dumps(document).replace(document["run"], "RUN")))
 
 
-def test_a_lost_cluster_is_judged_alike_from_a_file(fleet: Fleet, tmp_path: Path) -> None:
+def test_a_saved_survey_gives_the_same_diagnosis_as_the_live_cluster(fleet: Fleet, tmp_path: Path) -> None:
     lab, tool = fleet(3)
     lab.kill_all_at_once()
     lab.power_on("etcd1")

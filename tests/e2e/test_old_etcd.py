@@ -21,7 +21,9 @@ SLOW = (("3.2.21", "reset"), ("3.3.10", "reseed"), ("3.4.3", "reset"))
 @pytest.mark.parametrize(
     ("version", "method"), [("3.2.21", "reseed"), *(pytest.param(*each, marks=pytest.mark.slow) for each in SLOW)]
 )
-def test_two_disks_lost_under_load_then_undo(fleet: Fleet, version: str, method: str) -> None:
+def test_old_etcd_recovers_from_two_disks_lost_under_load_and_is_undone(
+    fleet: Fleet, version: str, method: str
+) -> None:
     lab, tool = fleet(3, version)
     before = original_containers(lab)
     acknowledged, leader, _ = lose_most(lab)

@@ -80,7 +80,7 @@ def inventory(lab: Lab, directory: Path, known_hosts: Path, more: str) -> Path:
     ("version", "client"),
     [("6.6", "openssh"), ("7.4", "openssh"), ("7.4", "paramiko")],
 )
-def test_old_servers_are_recovered_whole(
+def test_hosts_with_old_ssh_servers_are_fully_recovered(
     fleet: Fleet, aged: list[Lab], tmp_path: Path, monkeypatch: pytest.MonkeyPatch, version: str, client: str
 ) -> None:
     lab, tool = fleet(3)

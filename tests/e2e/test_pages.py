@@ -27,7 +27,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 
 @pytest.mark.parametrize("page", ["lab.md", "lab.zh.md"])
-def test_practise_first(page: str, tmp_path: Path) -> None:
+def test_the_documented_practice_commands_succeed(page: str, tmp_path: Path) -> None:
     """The path that `lab up` prints is put where the page has dots; the cluster's name is typed where it is asked for."""
     text = (ROOT / "docs" / page).read_text(encoding="utf-8")
     [block] = [each for each in re.findall(r"```sh\n(.*?)```", text, re.DOTALL) if "lab up" in each]
@@ -125,7 +125,7 @@ def said() -> set[str]:
     return {line for line in found if not line.startswith("COMMAND")}
 
 
-def test_each_command_of_the_pages(fleet: Fleet, tmp_path: Path) -> None:
+def test_every_documented_command_runs_on_a_real_cluster(fleet: Fleet, tmp_path: Path) -> None:
     """One cluster goes through setup, two lost disks, recoveries and undos, a dead host and snapshot restores."""
     lab, tool = fleet(3)
     left = said() - ELSEWHERE

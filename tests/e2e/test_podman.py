@@ -59,7 +59,7 @@ def definitions(lab: Lab) -> dict[str, str]:
 
 
 @pytest.mark.parametrize("method", ["reseed", "reset"])
-def test_two_disks_of_three_are_lost(fleet: Fleet, method: str) -> None:
+def test_two_lost_disks_of_three_are_recovered_and_undone(fleet: Fleet, method: str) -> None:
     """Whole with the containers of before, nothing lost, whole again after a power cut, and taken back byte for byte."""
     lab, tool = fleet(3, "3.5.30", runtime="podman")
     before = definitions(lab)
@@ -77,7 +77,7 @@ def test_two_disks_of_three_are_lost(fleet: Fleet, method: str) -> None:
     assert kept == tree_hash(lab, leader, DATA)
 
 
-def test_quadlets(fleet: Fleet) -> None:
+def test_quadlet_containers_are_recovered_and_returned_to_their_units(fleet: Fleet) -> None:
     """Where a unit makes the container there is one like it meanwhile; in the end it is the unit's again."""
     lab, tool = fleet(3, "3.5.30", runtime="podman")
     with quadlets(lab):
@@ -101,7 +101,7 @@ def test_quadlets(fleet: Fleet) -> None:
         ]
 
 
-def test_a_container_that_is_gone_is_made_like_anothers(fleet: Fleet) -> None:
+def test_a_missing_container_is_rebuilt_from_another_hosts(fleet: Fleet) -> None:
     """Ours gets its environment by a pipe, and is understood at every later look all the same."""
     lab, tool = fleet(3, "3.5.30", runtime="podman")
     lab.shell("etcd3", "podman rm --force --time=0 etcd")
@@ -111,6 +111,6 @@ def test_a_container_that_is_gone_is_made_like_anothers(fleet: Fleet) -> None:
     assert (said.code, "no etcd container" in said.out) == (0, False), said.out
 
 
-def test_the_contract(fleet: Fleet) -> None:
+def test_podman_meets_the_runtime_contract(fleet: Fleet) -> None:
     lab, _ = fleet(3, "3.5.30", runtime="podman")
     contract.lives(node_of(lab, "etcd1", Containers("podman")), PATHS, "/var/lib/etcd")

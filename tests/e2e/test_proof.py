@@ -54,7 +54,7 @@ def reseeded(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, *, keep:
 
 @pytest.mark.parametrize(("version", "keep"), [("3.3.25", False), ("3.4.23", True), ("3.5.16", False), ("3.7.1", True)])
 @pytest.mark.slow
-def test_a_lease_that_ends_in_quarantine_is_no_write_of_the_survivor(
+def test_a_lease_expiring_in_isolation_is_not_counted_as_a_survivors_write(
     fleet: Fleet, version: str, keep: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The copy runs while the data is sent, and every kube-apiserver has a key with a lease of 15 s."""
@@ -89,7 +89,7 @@ def test_a_lease_that_ends_in_quarantine_is_no_write_of_the_survivor(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("version", VERSIONS)
-def test_a_cluster_that_was_compacted_up_to_its_last_write(fleet: Fleet, version: str) -> None:
+def test_a_fully_compacted_cluster_is_verified_and_recovered(fleet: Fleet, version: str) -> None:
     """As the cure of NOSPACE leaves it: etcd then refuses a hash at that revision, unless it is called 0."""
     lab, tool = fleet(3, version)
     revision = lab.client().put("/last", "x", "etcd1")
@@ -115,7 +115,7 @@ def test_an_alarm_is_seen_on_every_member(fleet: Fleet, version: str) -> None:
 
 
 @pytest.mark.slow
-def test_members_that_agree_on_something_else_than_was_proven(
+def test_members_that_agree_with_each_other_but_not_with_the_proof_fail_the_check(
     fleet: Fleet, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lab, _ = fleet(3, "3.4.23")

@@ -69,7 +69,7 @@ def test_an_empty_quorum_is_not_repaired_over_the_only_data(fleet: Fleet) -> Non
 
 
 @pytest.mark.slow
-def test_the_empty_ones_may_have_voted_for_the_one_with_the_data(fleet: Fleet) -> None:
+def test_wiped_members_that_voted_for_the_one_with_data_are_reported_as_diverged(fleet: Fleet) -> None:
     """Its entries then follow theirs in their logs, which no etcd can start with: told as another history, with data."""
     lab, tool = fleet(3, "3.4.23")
     keys = begun_anew(lab, tool, starts=True)

@@ -44,7 +44,7 @@ def test_a_survivor_without_a_container_gets_one_like_another_hosts(fleet: Fleet
 
 @pytest.mark.slow
 @pytest.mark.parametrize("version", WITH_AND_WITHOUT_LEARNERS)
-def test_two_of_three_lost(fleet: Fleet, version: str) -> None:
+def test_two_lost_disks_of_three_are_recovered(fleet: Fleet, version: str) -> None:
     """Killed all at once under load, two disks lost: what the readable log holds is there, on three healthy members."""
     lab, tool = fleet(3, version)
     before = original_containers(lab)
@@ -63,7 +63,7 @@ def test_two_of_three_lost(fleet: Fleet, version: str) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("version", WITH_AND_WITHOUT_LEARNERS)
-def test_three_of_five_lost(fleet: Fleet, version: str) -> None:
+def test_three_lost_disks_of_five_are_recovered(fleet: Fleet, version: str) -> None:
     """Five members, three disks lost."""
     lab, tool = fleet(5, version)
     acknowledged, _, lost = lose_disks(lab)

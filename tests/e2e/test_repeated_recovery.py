@@ -23,7 +23,7 @@ def lose(lab: Lab, *names: str) -> None:
     lab.power_on(*HOSTS)
 
 
-def test_a_node_that_was_brought_in_survives_the_next_time(fleet: Fleet) -> None:
+def test_a_rejoined_node_can_be_the_survivor_of_the_next_recovery(fleet: Fleet) -> None:
     """Its container is one that we made, and it is its own now; `undo` of the second run puts it back as it was."""
     lab, tool = fleet(3, "3.5.30")
     keys = lab.client().fill("/before/", 200)
@@ -46,7 +46,7 @@ def test_a_node_that_was_brought_in_survives_the_next_time(fleet: Fleet) -> None
 
 
 @pytest.mark.parametrize("version", ["3.3.25", "3.5.30"])
-def test_a_voter_that_was_added_and_never_comes_back(fleet: Fleet, version: str) -> None:
+def test_a_run_resumes_after_a_newly_added_voter_is_declared_dead(fleet: Fleet, version: str) -> None:
     """The run's new cluster has lost its quorum in turn: the same command, told who is dead, keeps what was written since."""
     lab, tool = fleet(3, version)
     keys = lab.client().fill("/before/", 100)

@@ -29,7 +29,7 @@ def ids_of(tool: Tool) -> dict[str, str]:
 
 @pytest.mark.parametrize(("nodes", "version"), WORLDS)
 @pytest.mark.slow
-def test_a_majority_lost(fleet: Fleet, nodes: int, version: str) -> None:
+def test_a_lost_majority_is_reseeded_under_the_same_ids_and_undone(fleet: Fleet, nodes: int, version: str) -> None:
     """Every host has all again under its own id, by its own definition, and after a power cut of all; then undo, byte by byte."""
     lab, tool = fleet(nodes, version)
     before, ids = original_containers(lab), ids_of(tool)
@@ -82,7 +82,7 @@ def test_a_quorum_serves_before_the_others_have_their_data(fleet: Fleet) -> None
 
 
 @pytest.mark.slow
-def test_the_dead_are_removed_in_the_log_and_refused_when_they_come_back(fleet: Fleet) -> None:
+def test_dead_members_are_removed_in_the_wal_and_rejected_when_they_return(fleet: Fleet) -> None:
     lab, tool = fleet(3, "3.5.16")
     acknowledged, leader, (wiped, gone) = lose_most(lab)
     lab.power_off(gone)
@@ -121,7 +121,7 @@ def test_a_member_that_was_still_a_learner_is_promoted(fleet: Fleet) -> None:
 
 
 @pytest.mark.slow
-def test_one_that_remains_alone_starts_on_what_was_booted(fleet: Fleet) -> None:
+def test_a_sole_remaining_member_starts_on_the_booted_copy(fleet: Fleet) -> None:
     """It has taken a snapshot by which it is alone, and everything that was acknowledged; the others come in again later."""
     lab, tool = fleet(3, "3.4.23")
     acknowledged, leader, others = lose_most(lab)
@@ -165,7 +165,9 @@ def test_a_reseed_is_finished_or_undone_whatever_fails(version: str, undo: bool)
 
 
 @pytest.mark.slow
-def test_data_that_is_sent_packed(fleet: Fleet, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_reseed_works_with_compressed_transfers(
+    fleet: Fleet, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """As over a narrow line; whether this one is narrow is a matter of the clock, and is not asked."""
     lab, tool = fleet(3, "3.5.16")
     acknowledged, _, _ = lose_most(lab)

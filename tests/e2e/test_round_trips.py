@@ -28,7 +28,9 @@ FOR_THE_BUMP = 16
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("members", "keep"), [(3, False), (5, True)])
-def test_a_reseed(fleet: Fleet, members: int, keep: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_reseed_stays_within_its_round_trip_budget(
+    fleet: Fleet, members: int, keep: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     lab, tool = fleet(members, "3.4.23")
     acknowledged, _, _ = lose_most(lab)
     monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path))

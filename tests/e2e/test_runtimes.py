@@ -92,14 +92,14 @@ class Stand(Tool):
 
 @pytest.mark.slow
 @pytest.mark.skipif(not systemd.PROGRAM.exists(), reason="systemd is not installed on this machine")
-def test_the_contract_with_systemd(fleet: Fleet) -> None:
+def test_systemd_meets_the_runtime_contract(fleet: Fleet) -> None:
     lab, _ = fleet(1, runtime="systemd")
     contract.lives(node_of(lab, lab.hosts[0].name, Systemd()), PATHS, DATA)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["docker", "process"])
-def test_the_contract(three: tuple[Lab, Tool], kind: str) -> None:
+def test_each_runtime_meets_the_runtime_contract(three: tuple[Lab, Tool], kind: str) -> None:
     lab, _ = three
     if kind == "process":
         without_engine(lab)
@@ -115,7 +115,9 @@ def definitions(lab: Lab) -> dict[str, tuple[Definition | None, str]]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("method", ["reset", "reseed"])
-def test_two_disks_of_three_are_lost_where_no_engine_runs(three: tuple[Lab, Tool], method: str) -> None:
+def test_two_lost_disks_of_three_are_recovered_without_a_container_runtime(
+    three: tuple[Lab, Tool], method: str
+) -> None:
     """Whole, nothing lost, every definition as it was, whole again after a power cut, and taken back byte by byte."""
     lab, tool = three
     without_engine(lab)

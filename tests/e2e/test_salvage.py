@@ -30,7 +30,7 @@ def assembled(report):
 
 
 @pytest.mark.parametrize("runtime", ["static-pod", pytest.param("systemd", marks=pytest.mark.slow)])
-def test_the_only_member_has_a_torn_database(fleet, runtime):
+def test_a_sole_members_torn_database_is_rebuilt_from_its_wal(fleet, runtime):
     lab, tool = fleet(1, "3.5.16", runtime=runtime)
     acknowledged = lab.client().fill("/torn/", 300)
     BREAKAGES["tear-db"](lab, "etcd1")
@@ -48,7 +48,7 @@ def test_the_only_member_has_a_torn_database(fleet, runtime):
 
 
 @pytest.mark.slow
-def test_one_member_has_the_wal_and_another_the_database(fleet, tmp_path):
+def test_one_members_wal_is_combined_with_anothers_database(fleet, tmp_path):
     lab, tool = fleet(3, "3.4.23")
     acknowledged = lab.client().fill("/early/", 300, host="etcd2")
     assert lab.etcdctl("etcd2", "defrag").returncode == 0  # commits the batch that still holds those writes

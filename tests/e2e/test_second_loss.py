@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 
 @types(manual.install_staged)
-def test_the_survivor_burns_when_the_others_have_its_data_beside_their_own(fleet: Fleet) -> None:
+def test_losing_the_survivor_after_its_data_was_staged_loses_nothing(fleet: Fleet) -> None:
     """Two disks are lost, and the third while its data is being given to them: nothing is lost all the same."""
     lab, tool = with_sudo_password(*fleet(3))
     lab.client().fill("/k/", 200, 200)

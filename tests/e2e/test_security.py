@@ -94,7 +94,7 @@ def assert_private(directory: Path) -> None:
     assert loose == []
 
 
-def test_hostile_nodes_and_planted_secrets(fleet: Fleet, tmp_path: Path) -> None:
+def test_a_recovery_on_hostile_nodes_runs_no_injected_command_and_leaks_no_secret(fleet: Fleet, tmp_path: Path) -> None:
     """A whole recovery over nodes full of traps, everything that is printed or written looked through."""
     lab, tool = fleet(3)
     plant(lab)
@@ -156,7 +156,7 @@ def test_hostile_nodes_and_planted_secrets(fleet: Fleet, tmp_path: Path) -> None
     assert {path.stat().st_mode & 0o777 for path in (html, plan, trace)} == {0o600}
 
 
-def test_a_record_of_a_run_that_was_forged(fleet: Fleet) -> None:
+def test_a_forged_run_record_is_refused_without_a_crash(fleet: Fleet) -> None:
     """A node that lies about a run leads us nowhere: no path of its making, no survivor that is none, no crash."""
     lab, tool = fleet(3)
     for name in ("etcd2", "etcd3"):

@@ -35,7 +35,9 @@ def assert_one_command(lab: Lab, tool: Tool, keys: dict[str, str], hosts: tuple[
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("count", "lost"), [(5, 2)])
-def test_all_killed_and_several_disks_lost(fleet: Fleet, count: int, lost: int) -> None:
+def test_a_killed_cluster_with_a_minority_of_disks_lost_is_repaired_without_a_reset(
+    fleet: Fleet, count: int, lost: int
+) -> None:
     lab, tool = fleet(count)
     keys = written(lab)
     hosts = names(count)
@@ -54,7 +56,9 @@ def test_all_killed_and_several_disks_lost(fleet: Fleet, count: int, lost: int) 
 
 
 @pytest.mark.parametrize(("count", "lost"), [pytest.param(7, 3, marks=pytest.mark.slow)])
-def test_a_degraded_cluster_that_has_lost_several(fleet: Fleet, count: int, lost: int) -> None:
+def test_several_lost_members_of_a_degraded_cluster_are_repaired_in_one_run(
+    fleet: Fleet, count: int, lost: int
+) -> None:
     lab, tool = fleet(count)
     keys = written(lab)
     hosts = names(count)
@@ -102,7 +106,7 @@ def assert_placed(lab: Lab) -> None:
 
 
 @pytest.mark.slow
-def test_two_disks_were_exchanged_and_a_leader_was_found(fleet: Fleet) -> None:
+def test_two_swapped_disks_in_an_available_cluster_are_reported_and_repaired(fleet: Fleet) -> None:
     """It serves, but the two do not hear each other: one more failure, and it does not."""
     lab, tool = fleet(3)
     keys = written(lab)
@@ -121,7 +125,7 @@ def test_two_disks_were_exchanged_and_a_leader_was_found(fleet: Fleet) -> None:
 
 
 @pytest.mark.slow
-def test_two_disks_were_exchanged_and_the_third_is_lost(fleet: Fleet) -> None:
+def test_two_swapped_disks_and_a_lost_third_are_recovered_by_a_reset(fleet: Fleet) -> None:
     """The two that are left never hear each other: it takes a reset, and the survivor gets its host's URL before any add."""
     lab, tool = fleet(3)
     keys = written(lab)

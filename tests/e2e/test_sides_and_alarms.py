@@ -78,7 +78,7 @@ def test_survivor_fences_a_second_cluster_that_serves_and_backs_up_its_data(flee
 
 
 @pytest.mark.slow
-def test_with_every_container_gone_the_survivors_is_built_from_a_snapshot_of_ours(fleet: Fleet) -> None:
+def test_with_all_containers_gone_the_survivors_is_rebuilt_from_a_snapshots_definitions(fleet: Fleet) -> None:
     lab, tool = fleet(3)
     assert tool.run("snapshot", "save").code == 0
     keys, before = lab.client().fill("/k/", 20), original_containers(lab)
@@ -176,7 +176,7 @@ def test_giving_up_a_serving_side_raises_the_revision_above_both(at_work, method
 
 
 @pytest.mark.slow
-def test_the_database_of_a_second_etcd_on_the_host_is_not_taken_for_ours(fleet: Fleet) -> None:
+def test_the_database_of_a_second_etcd_on_the_host_is_ignored(fleet: Fleet) -> None:
     lab, tool = fleet(1)
     peer, client = f"http://{lab.host('etcd1').address}:2382", "http://127.0.0.1:2383"
     lab.shell(

@@ -26,7 +26,9 @@ VERSIONS = ("3.3.25", "3.4.23", "3.5.30", "3.6.14", "3.7.1")
 
 @pytest.mark.slow
 @pytest.mark.parametrize("version", ["3.3.25", "3.7.1"])
-def test_everything_lost(fleet: Fleet, version: str, tmp_path: Path) -> None:
+def test_a_snapshot_restores_every_key_after_data_and_containers_are_lost(
+    fleet: Fleet, version: str, tmp_path: Path
+) -> None:
     """Saved under load, data, containers and snapshots destroyed: every key up to the snapshot is there, the hash equal.
 
     What is left is the file that was fetched, and `docker inspect` of one of the old containers.
@@ -67,7 +69,7 @@ def test_everything_lost(fleet: Fleet, version: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_a_database_without_a_log_is_restored_by_the_line_that_is_said(fleet: Fleet) -> None:
+def test_a_database_with_a_damaged_wal_is_restored_by_the_printed_command(fleet: Fleet) -> None:
     """Two disks are lost, and the log on the third is damaged: typed as it stands, the line brings everything back.
 
     Interrupted in between it goes on, though the database is not where it was any more.
@@ -92,7 +94,7 @@ def test_a_database_without_a_log_is_restored_by_the_line_that_is_said(fleet: Fl
 
 
 @pytest.mark.slow
-def test_a_host_that_a_restore_has_left_out_comes_back(fleet: Fleet) -> None:
+def test_a_host_left_out_of_a_restore_rejoins_after_the_operator_chooses_a_side(fleet: Fleet) -> None:
     """It has a user that the snapshot had not, which raises no revision: both sides are shown, and a word brings it in."""
     lab, tool = fleet(3, "3.5.30")
     lab.client().fill("/k/", 50, 100)
@@ -112,7 +114,7 @@ def test_a_host_that_a_restore_has_left_out_comes_back(fleet: Fleet) -> None:
 
 
 @pytest.mark.slow
-def test_clean_knows_what_restores_have_left_behind(fleet: Fleet) -> None:
+def test_clean_refuses_to_remove_writes_that_restores_rolled_back(fleet: Fleet) -> None:
     """Twice restored, with raised revisions: the old data's five writes are nowhere else, however many have come since."""
     lab, tool = fleet(3, "3.5.30")
     lab.client().fill("/k/", 50, 100)
@@ -136,7 +138,7 @@ def test_clean_knows_what_restores_have_left_behind(fleet: Fleet) -> None:
 
 @pytest.mark.parametrize("version", VERSIONS)
 @pytest.mark.slow
-def test_ours_passes_theirs_and_theirs_ours(fleet: Fleet, version: str, tmp_path: Path) -> None:
+def test_snapshots_are_interchangeable_with_etcds_own_tools(fleet: Fleet, version: str, tmp_path: Path) -> None:
     """etcd's own tool restores what we took, unzipped; we restore what etcd's own tool took, bare."""
     lab, tool = fleet(3, version)
     lab.client().fill("/k/", 50, 100)
@@ -167,7 +169,7 @@ def test_ours_passes_theirs_and_theirs_ours(fleet: Fleet, version: str, tmp_path
     assert content(lab, "etcd3") == kept
 
 
-def test_without_quorum_it_saves_and_a_restore_brings_the_clients_back(at_work) -> None:
+def test_a_snapshot_is_saved_without_quorum_and_a_restore_brings_clients_back(at_work) -> None:
     """A lone member gives a snapshot; `diagnose` tells of one that is ahead of every log; nothing falls back to it."""
     lab, tool, work = at_work(once_restored=False)
     in_snapshot = dict(work.acknowledged)

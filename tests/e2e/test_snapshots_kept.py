@@ -49,7 +49,7 @@ def kept_still(fleet: Fleet) -> tuple[Lab, Tool, dict[str, tuple[str, str]]]:
 
 
 @pytest.mark.slow
-def test_killed_and_undone(fleet: Fleet) -> None:
+def test_a_killed_restore_is_undone_byte_for_byte(fleet: Fleet) -> None:
     """All is back, byte for byte, and `recover` leaves it alone until then."""
     lab, tool, before = kept_still(fleet)
     killed(lab, Point("KeepData", "etcd1", "keep-data"), *RESTORE)
@@ -64,7 +64,7 @@ def test_killed_and_undone(fleet: Fleet) -> None:
 
 
 @pytest.mark.slow
-def test_interrupted_resumed_and_undone(fleet: Fleet) -> None:
+def test_an_interrupted_restore_is_resumed_and_then_undone(fleet: Fleet) -> None:
     """Killed, resumed with the same token; finished, undone: all is back, byte for byte."""
     lab, tool, before = kept_still(fleet)
     killed(lab, Point("AdoptRestored", "etcd2", "adopt-restored"), *RESTORE)
@@ -93,7 +93,7 @@ def test_interrupted_resumed_and_undone(fleet: Fleet) -> None:
 
 
 @pytest.mark.slow
-def test_onto_hosts_that_have_nothing(fleet: Fleet, tmp_path: Path) -> None:
+def test_a_restore_works_on_hosts_without_container_or_image(fleet: Fleet, tmp_path: Path) -> None:
     """No host has its container, two lack the image, helpers of a failed restore lie around, the directory is a link."""
     lab, tool = fleet(3, "3.5.16", kubernetes=True)
     lab.client().fill("/k/", 30, 30)
@@ -121,7 +121,7 @@ def test_onto_hosts_that_have_nothing(fleet: Fleet, tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_fewer_hosts_and_one_without_a_container(fleet: Fleet) -> None:
+def test_a_restore_works_with_one_dead_host_and_one_without_a_container(fleet: Fleet) -> None:
     """One host is dead, another has lost its container: the cluster comes back with two, one made from the other."""
     lab, tool = fleet(3, kubernetes=True)
     lab.client().fill("/k/", 30, 30)

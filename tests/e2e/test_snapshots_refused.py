@@ -29,7 +29,7 @@ def zip_of(entries: dict[str, bytes]) -> bytes:
     return sink.getvalue()
 
 
-def test_what_is_not_to_be_trusted_is_refused_before_anything_is_touched(fleet: Fleet, tmp_path: Path) -> None:
+def test_damaged_or_hostile_snapshots_are_refused_before_any_change(fleet: Fleet, tmp_path: Path) -> None:
     """Damaged, hostile, mistyped: each is refused with its reason, by `list` and by `restore`; nothing changes."""
     lab, tool = fleet(3)
     lab.client().fill("/k/", 200, 200)
@@ -109,7 +109,7 @@ def broken_inside(plain: bytes) -> bytes:
     return bytes(body) + hashlib.sha256(body).digest()
 
 
-def test_what_does_not_belong_here_is_refused(fleet: Fleet, tmp_path: Path) -> None:
+def test_a_foreign_too_new_or_unusable_snapshot_is_refused(fleet: Fleet, tmp_path: Path) -> None:
     """Of another cluster, too new for the image, sound but unusable: each is told, and the cluster serves on.
 
     Onto other and more hosts than were in it is done when it is said that this is meant; and undone, all is as it was.

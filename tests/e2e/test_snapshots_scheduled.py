@@ -25,7 +25,7 @@ def test_schedule_unschedule_and_prune_on_one_member(fleet: Fleet) -> None:
 
 
 @pytest.mark.slow
-def test_prune(fleet: Fleet) -> None:
+def test_prune_removes_only_old_intact_snapshots_and_needs_quorum(fleet: Fleet) -> None:
     """Only whole ones beyond the newest go, on every node; damaged and foreign files stay; without quorum nothing goes."""
     lab, tool = fleet(3)
     for number in range(3):
@@ -59,7 +59,7 @@ def test_prune(fleet: Fleet) -> None:
 
 
 @pytest.mark.slow
-def test_the_schedule_through_a_loss_of_quorum(fleet: Fleet) -> None:
+def test_the_schedule_prunes_nothing_without_quorum_and_resumes_afterwards(fleet: Fleet) -> None:
     """Every 3 s, keep 3: three are kept; without quorum nothing is removed; after it, it goes on by itself."""
     lab, tool = fleet(3)
     lab.client().fill("/k/", 20, 20)

@@ -64,7 +64,7 @@ def lose_two(lab: Lab) -> tuple[dict[str, str], str]:
 
 
 @pytest.mark.slow
-def test_the_contract(three: tuple[Lab, Tool]) -> None:
+def test_static_pods_meet_the_runtime_contract(three: tuple[Lab, Tool]) -> None:
     lab, _ = three
     fleet = load_fleet(lab.inventory)
     rt = runtime_of(fleet, fleet.hosts[0])
@@ -74,7 +74,7 @@ def test_the_contract(three: tuple[Lab, Tool]) -> None:
 
 @pytest.mark.parametrize(("method", "version"), [("reseed", "3.5.16"), ("reset", "3.6.14")])
 @pytest.mark.slow
-def test_two_disks_of_three_are_lost(three: tuple[Lab, Tool], method: str, version: str) -> None:
+def test_two_lost_disks_of_three_are_recovered_and_undone(three: tuple[Lab, Tool], method: str, version: str) -> None:
     """By kubelets that have never reached their apiserver: whole, nothing lost, no manifest changed; whole again after a power
     cut; and taken back.
     """
@@ -103,7 +103,7 @@ def test_two_disks_of_three_are_lost(three: tuple[Lab, Tool], method: str, versi
 
 
 @pytest.mark.slow
-def test_one_that_lost_its_disk_is_repaired(three: tuple[Lab, Tool]) -> None:
+def test_a_member_that_lost_its_disk_is_repaired(three: tuple[Lab, Tool]) -> None:
     """The others have quorum; their etcds are not touched."""
     lab, tool = three
     before = manifests(lab)

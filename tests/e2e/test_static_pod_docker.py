@@ -49,20 +49,20 @@ def three(docker_lab: Lab, tmp_path: Path) -> Iterator[tuple[Lab, Tool]]:
                 assert found["HostConfig"]["RestartPolicy"]["Name"] in ("", "no")
 
 
-def test_the_contract(three):
-    pods.test_the_contract(three)
+def test_static_pods_on_docker_meet_the_runtime_contract(three):
+    pods.test_static_pods_meet_the_runtime_contract(three)
 
 
 @pytest.mark.parametrize("method", ["reseed", "reset"])
 def test_two_lost_disks_are_recovered_and_undone(three, method):
-    pods.test_two_disks_of_three_are_lost(three, method, VERSION)
+    pods.test_two_lost_disks_of_three_are_recovered_and_undone(three, method, VERSION)
 
 
 def test_a_repair_leaves_the_operators_own_container_called_etcd_alone(three):
     """The joining member runs for a while under the manifest's name, which is etcd too."""
     lab, _ = three
     theirs = lab.shell("etcd3", f"docker create --name=etcd {reference(VERSION)} etcdctl version")
-    pods.test_one_that_lost_its_disk_is_repaired(three)
+    pods.test_a_member_that_lost_its_disk_is_repaired(three)
     assert lab.shell("etcd3", "docker ps -aq --no-trunc --filter name=^/etcd$") == theirs
     assert lab.shell("etcd3", "docker ps -aq --filter name=fleetrecover") == ""
 
@@ -132,7 +132,7 @@ def test_a_crash_is_quoted_from_dockers_log_and_the_printed_commands_work(three,
     assert "node3" in lab.shell("etcd1", StaticPods().hand.etcdctl(own, "member list"))
 
 
-def test_a_schedule_and_a_restore_of_its_snapshot(three):
+def test_a_scheduled_snapshot_is_restored(three):
     lab, tool = three
     lab.client().fill("/k/", 50)
     kept = content(lab, "etcd1")

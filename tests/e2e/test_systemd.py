@@ -54,7 +54,7 @@ def lose_two(lab: Lab) -> tuple[dict[str, str], str, list[str]]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("method", "version"), [("reset", "3.5.30"), ("reseed", "3.4.23")])
-def test_two_disks_of_three_are_lost(fleet: Fleet, method: str, version: str) -> None:
+def test_two_lost_disks_of_three_are_recovered_and_undone(fleet: Fleet, method: str, version: str) -> None:
     """Whole, nothing lost, every definition as it was, whole again after a power cut, and taken back byte for byte."""
     lab, tool = fleet(3, version, runtime="systemd")
     before = definitions(lab)
@@ -75,7 +75,9 @@ def test_two_disks_of_three_are_lost(fleet: Fleet, method: str, version: str) ->
     ("method", "version", "unit"),
     [("reseed", "3.4.23", "etcd"), pytest.param("reset", "3.5.30", "etcd2", marks=pytest.mark.slow)],
 )
-def test_debians_package_as_shipped(fleet: Fleet, tmp_path: Path, method: str, version: str, unit: str) -> None:
+def test_debians_unmodified_etcd_package_is_recovered(
+    fleet: Fleet, tmp_path: Path, method: str, version: str, unit: str
+) -> None:
     """Its unit has User=etcd and the alias etcd2.service, which the inventory may name. One host also loses /var/lib/etcd."""
     lab, tool = fleet(3, version, runtime="debian")
     inventory = tmp_path / "hosts.toml"
@@ -96,7 +98,7 @@ def test_debians_package_as_shipped(fleet: Fleet, tmp_path: Path, method: str, v
 
 
 @pytest.mark.slow
-def test_one_disk_is_lost_while_the_others_serve(fleet: Fleet) -> None:
+def test_one_lost_disk_is_repaired_while_the_cluster_is_available(fleet: Fleet) -> None:
     lab, tool = fleet(3, runtime="systemd")
     before = definitions(lab)
     written = lab.client().fill("/before/", 50)
@@ -119,7 +121,7 @@ def test_one_disk_is_lost_while_the_others_serve(fleet: Fleet) -> None:
         ("StartOriginal", "start", "power"),
     ],
 )
-def test_the_same_command_finishes(fleet: Fleet, step: str, command: str, kind: str) -> None:
+def test_repeating_recover_finishes_an_interrupted_run(fleet: Fleet, step: str, command: str, kind: str) -> None:
     """Whatever is interrupted where: no service starts on what was moved, and the rest is done."""
     lab, tool = fleet(3, runtime="systemd")
     before = definitions(lab)
@@ -135,7 +137,7 @@ def test_the_same_command_finishes(fleet: Fleet, step: str, command: str, kind: 
 
 
 @pytest.mark.slow
-def test_a_mixed_fleet(fleet: Fleet) -> None:
+def test_a_cluster_mixing_docker_and_systemd_is_recovered(fleet: Fleet) -> None:
     """In the middle of a migration: one host has its etcd in docker, two as a service; a container's and a service's disk go."""
     lab, tool = fleet(3, runtime="docker,systemd,systemd")
     lab.shell("etcd1", "docker update --restart=no etcd")
@@ -169,7 +171,7 @@ def test_a_snapshot_is_saved_and_restored(fleet: Fleet) -> None:
 
 
 @pytest.mark.slow
-def test_a_new_host_comes_in_by_anothers_unit(fleet: Fleet) -> None:
+def test_a_new_host_joins_with_a_copy_of_another_hosts_unit(fleet: Fleet) -> None:
     """A host that has nothing of etcd but certificates gets programs, unit and data; and goes on after a power cut."""
     lab, tool = fleet(3, runtime="systemd")
     written = lab.client().fill("/before/", 50)

@@ -28,7 +28,7 @@ def leftovers(lab: Lab, host: str) -> str:
 
 
 @pytest.mark.parametrize("version", [pytest.param("3.3.25", marks=pytest.mark.slow), "3.5.30"])
-def test_a_trial_says_what_each_candidate_would_be(fleet: Fleet, version: str) -> None:
+def test_a_trial_reports_each_candidate_and_leaves_nothing_behind(fleet: Fleet, version: str) -> None:
     lab, tool, keys = broken(fleet, version)
     before = tree_hash(lab, "etcd1", "/var/lib/etcd")
     ran = tool.run("diagnose", "--dead", "etcd3", "--trial", "--json")
@@ -42,7 +42,7 @@ def test_a_trial_says_what_each_candidate_would_be(fleet: Fleet, version: str) -
 
 
 @pytest.mark.slow
-def test_what_a_killed_trial_leaves_is_named_and_removed_by_the_next(fleet: Fleet) -> None:
+def test_leftovers_of_a_killed_trial_are_reported_and_removed_by_the_next(fleet: Fleet) -> None:
     lab, tool, _ = broken(fleet, "3.4.23")
     running = tool.start("diagnose", "--dead", "etcd3", "--trial")
     deadline = time.monotonic() + 60
@@ -59,6 +59,6 @@ def test_what_a_killed_trial_leaves_is_named_and_removed_by_the_next(fleet: Flee
 
 
 @pytest.mark.slow
-def test_there_is_nothing_to_try_while_quorum_stands(fleet: Fleet) -> None:
+def test_no_trial_runs_on_a_cluster_with_quorum(fleet: Fleet) -> None:
     _, tool = fleet(3, "3.4.23")
     assert tool.run("diagnose", "--trial", "--json").code == 20

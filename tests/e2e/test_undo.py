@@ -43,7 +43,7 @@ def run_of(lab: Lab) -> str:
 
 
 @pytest.mark.slow
-def test_undo_after_a_whole_recovery(fleet: Fleet) -> None:
+def test_undo_of_a_finished_recovery_restores_containers_and_data_exactly(fleet: Fleet) -> None:
     """Inspect output and data are as before, byte by byte; it says what clients lose; a second undo has nothing to do."""
     lab, tool = fleet(3, "3.4.23")
     break_cluster(lab)
@@ -72,7 +72,7 @@ def test_undo_after_a_whole_recovery(fleet: Fleet) -> None:
 
 
 @pytest.mark.slow
-def test_undo_starts_what_ran_and_says_who_is_away(fleet: Fleet) -> None:
+def test_undo_names_an_unreachable_host_and_finishes_when_repeated(fleet: Fleet) -> None:
     """An unreachable node is said, the rest is done; the same command finishes it."""
     lab, tool = fleet(3, "3.4.23")
     break_cluster(lab)
@@ -92,7 +92,7 @@ def test_undo_starts_what_ran_and_says_who_is_away(fleet: Fleet) -> None:
 
 
 @pytest.mark.slow
-def test_clean_wants_a_whole_cluster_and_frees_space(fleet: Fleet) -> None:
+def test_clean_requires_a_healthy_cluster_and_frees_the_space(fleet: Fleet) -> None:
     """Refused while a member is away; then the run's directory is gone and the cluster as good as before."""
     lab, tool = fleet(3, "3.4.23")
     break_cluster(lab)
@@ -113,7 +113,7 @@ def test_clean_wants_a_whole_cluster_and_frees_space(fleet: Fleet) -> None:
 
 
 @pytest.mark.slow
-def test_two_operators_and_a_holder_that_slept(fleet: Fleet, tmp_path: Path) -> None:
+def test_a_second_operator_is_locked_out_and_a_suspended_holder_loses_the_lock(fleet: Fleet, tmp_path: Path) -> None:
     """The second gets 23 and is told who; a stopped holder is taken over from, and writes nothing when it wakes."""
     lab, tool = fleet(3, "3.4.23")
     break_cluster(lab)
@@ -141,7 +141,7 @@ def test_two_operators_and_a_holder_that_slept(fleet: Fleet, tmp_path: Path) -> 
 
 
 @pytest.mark.slow
-def test_a_killed_holder_does_not_block(fleet: Fleet) -> None:
+def test_a_killed_lock_holder_does_not_block(fleet: Fleet) -> None:
     """Its process is gone on this machine, so nobody waits for its counter."""
     lab, tool = fleet(3, "3.4.23")
     break_cluster(lab)

@@ -85,7 +85,9 @@ def lose(lab: Lab) -> tuple[dict[str, str], str, list[str]]:
         pytest.param(STARTS, "always", id="starts", marks=pytest.mark.slow),
     ],
 )
-def test_recovered_whole_and_the_units_given_back(fleet: Fleet, managed: list[Lab], unit: str, policy: str) -> None:
+def test_a_recovery_ends_healthy_with_the_units_released(
+    fleet: Fleet, managed: list[Lab], unit: str, policy: str
+) -> None:
     lab, tool = fleet(3, "3.5.30")
     managed.append(lab)
     manage(lab, unit)
@@ -139,7 +141,7 @@ def test_a_power_cut_in_the_middle_starts_no_unit(fleet: Fleet, managed: list[La
     assert_whole(lab, tool, acknowledged)
 
 
-def test_a_restore_holds_the_units_and_gives_them_back(fleet: Fleet, managed: list[Lab]) -> None:
+def test_a_restore_holds_and_then_releases_the_units(fleet: Fleet, managed: list[Lab]) -> None:
     """Under its unit every etcd then serves the snapshot; nothing of the hold is left."""
     lab, tool = fleet(3, "3.5.30")
     managed.append(lab)
@@ -156,7 +158,7 @@ def test_a_restore_holds_the_units_and_gives_them_back(fleet: Fleet, managed: li
         assert lab.exec(name, ["test", "-e", DROP_IN]).returncode != 0
 
 
-def test_undo_gives_data_and_units_back(fleet: Fleet, managed: list[Lab]) -> None:
+def test_undo_restores_the_data_and_releases_the_units(fleet: Fleet, managed: list[Lab]) -> None:
     """After a recovery that came to its end: the survivor's old data under its unit; who had none is not let begin anew."""
     lab, tool = fleet(3, "3.5.30")
     managed.append(lab)

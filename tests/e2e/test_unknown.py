@@ -80,7 +80,7 @@ def lose_quorum_with_a_lagging_member(lab):
 
 
 @pytest.mark.parametrize("names", [FEW, pytest.param(EVERY, marks=pytest.mark.slow)], ids=["few", "every"])
-def test_without_a_program_the_diagnosis_gains_nothing_and_names_what_it_lost(fleet, names, request):
+def test_a_missing_program_adds_no_false_finding_and_is_named(fleet, names, request):
     lab, tool = fleet(3)
     lab.shell("etcd1", "sed -i /^root:/s,/bin/bash,/bin/sh, /etc/passwd")  # without its login shell there is no login
     request.addfinalizer(lambda: lab.shell("etcd1", "sed -i /^root:/s,/bin/sh,/bin/bash, /etc/passwd"))

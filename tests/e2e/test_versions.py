@@ -27,7 +27,7 @@ from tests.fakes.local import Quiet
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 
-def test_five_members_three_disks_lost_and_all_taken_back(fleet: Fleet) -> None:
+def test_three_lost_disks_of_five_are_recovered_and_undone(fleet: Fleet) -> None:
     """`undo` puts every byte back where it was."""
     lab, tool = fleet(5, "3.6.14")
     restart_policy(lab, "no")
@@ -58,7 +58,9 @@ def lead(lab: Lab, name: str) -> None:
 
 
 @pytest.mark.parametrize(("old", "new"), [("3.5.30", "3.6.14"), ("3.6.14", "3.7.1")])
-def test_a_rolling_upgrade_that_was_caught_by_the_loss(fleet: Fleet, old: str, new: str) -> None:
+def test_a_half_upgraded_cluster_refuses_incompatible_joins_and_can_be_reseeded(
+    fleet: Fleet, old: str, new: str
+) -> None:
     """One of three is upgraded, and only its disk is left: whose etcd could not join it is named, nothing is touched.
 
     A reseed needs no join: each starts on the survivor's data with the etcd that it had.
@@ -133,7 +135,9 @@ def test_stale_learners_are_reported_by_all_commands(fleet: Fleet, monkeypatch: 
     assert tool.run("verify", "--json").code == 10
 
 
-def test_the_way_to_3_6_is_barred_until_it_is_done_as_said(fleet: Fleet, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_stale_learners_block_etcd_3_6_until_the_advice_is_followed(
+    fleet: Fleet, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Promotions on 3.5.16 stop 3.6.14. Each brought to a later 3.5, each started once more: `verify` is silent, 3.6 starts."""
     lab, tool = fleet(3, "3.5.16")
     acknowledged = lab.client().fill("/before/", 50)
@@ -158,7 +162,7 @@ def test_the_way_to_3_6_is_barred_until_it_is_done_as_said(fleet: Fleet, monkeyp
     assert [each["code"] for each in checked.document["findings"] if each["code"].startswith("v2")] == ["v2-entries"]
 
 
-def test_a_ghost_of_the_runbook_kills_3_6_and_is_cured_as_said(fleet: Fleet) -> None:
+def test_a_ghost_member_from_a_manual_reset_crashes_3_6_and_the_advice_fixes_it(fleet: Fleet) -> None:
     """`--force-new-cluster` by hand on 3.5.16 leaves who it removed in the database; 3.6.14 dies of his removal."""
     lab, tool = fleet(3, "3.5.16")
     name = beyond_its_commit(lab)

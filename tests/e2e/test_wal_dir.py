@@ -67,7 +67,7 @@ def everything_is_there(lab: Lab, tool: Tool, written: dict[str, str]) -> None:
 
 
 @pytest.mark.parametrize("survivor", ["etcd1", "etcd3"])
-def test_quorum_lost_recovered_undone_and_recovered(fleet: Fleet, survivor: str) -> None:
+def test_a_cluster_with_separate_wal_directories_is_recovered_undone_and_recovered(fleet: Fleet, survivor: str) -> None:
     """One member is left, one's log is garbage, one has nothing: whole, nothing lost; undo gives back both directories."""
     lab, tool = fleet(3, "3.5.30")
     with ExitStack() as stack:

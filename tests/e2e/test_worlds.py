@@ -49,7 +49,7 @@ def one_world(fleet: Fleet, seed: str, hosts: int = 3, runtime: str = "docker") 
 @pytest.mark.lab
 @pytest.mark.slow
 @pytest.mark.parametrize("number", range(COUNT))
-def test_a_world(fleet: Fleet, number: int) -> None:
+def test_a_generated_outage_is_resolved_on_real_hosts(fleet: Fleet, number: int) -> None:
     seed = seed_of(number)
     if number < PLAIN:
         one_world(fleet, seed)

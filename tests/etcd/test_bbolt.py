@@ -29,7 +29,7 @@ class Recorder:
 @pytest.mark.parametrize("inline", [True, False])
 @pytest.mark.parametrize("page_size", [4096, 16384, 65536])
 @pytest.mark.parametrize("keys", [0, 1, 50, 5000])
-def test_db(inline: bool, page_size: int, keys: int) -> None:
+def test_database_facts_are_read_for_each_page_size_and_layout(inline: bool, page_size: int, keys: int) -> None:
     read = Recorder(etcd_db(keys, 12, inline=inline, page_size=page_size))
     facts = bbolt.read_facts(read)
     assert facts.page_size == page_size
@@ -98,7 +98,7 @@ def deepest(writer: DbWriter) -> int:
     return levels
 
 
-def test_a_tree_may_be_as_deep_as_it_gets_and_no_deeper(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_tree_depth_limit_is_exact(monkeypatch: pytest.MonkeyPatch) -> None:
     writer = DbWriter(inline=False, below=2)
     data = writer.build({b"key": {revision(n): b"x" * 400 for n in range(2, 102)}, b"meta": {}})
     levels = deepest(writer)
@@ -116,7 +116,7 @@ def test_a_tree_may_be_as_deep_as_it_gets_and_no_deeper(monkeypatch: pytest.Monk
             read()
 
 
-def test_a_bucket_that_should_be_small_is(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_oversized_metadata_bucket_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     gone = {format(number, "x").encode(): b"removed" for number in range(1, 500)}
     writer = DbWriter(inline=False)
     data = writer.build({b"key": {}, b"meta": {}, b"members_removed": gone})
@@ -131,7 +131,7 @@ def test_a_bucket_that_should_be_small_is(monkeypatch: pytest.MonkeyPatch) -> No
                 bbolt.read_facts(Recorder(data))
 
 
-def test_pages_that_follow_one_are_bounded_and_all_there(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_excessive_or_truncated_overflow_pages_are_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     data = DbWriter().build({b"key": {revision(9): b"x" * 30_000}, b"meta": {}})
     monkeypatch.setattr(bbolt, "MAX_NODE", 7 * 4096)
     assert bbolt.read_facts(Recorder(data)).revision == 9
@@ -147,7 +147,7 @@ def test_pages_that_follow_one_are_bounded_and_all_there(monkeypatch: pytest.Mon
         bbolt.read_facts(cut)
 
 
-def test_pages_with_all_that_follows_them_fit_in_the_file() -> None:
+def test_overlapping_overflow_pages_are_refused() -> None:
     """Each says that it reaches to the file's end: none does alone, and all of them cannot."""
     writer = DbWriter(inline=False)
     gone = {format(number, "x").encode(): b"removed" for number in range(1, 900)}
@@ -169,7 +169,7 @@ def test_pages_with_all_that_follows_them_fit_in_the_file() -> None:
         (16, "I", 4096, "an element reaches over the end of its page"),
     ],
 )
-def test_a_damaged_branch_page_of_the_keys(at: int, form: str, value: int, said: str) -> None:
+def test_a_damaged_branch_page_of_the_key_bucket_is_a_format_error(at: int, form: str, value: int, said: str) -> None:
     """How many it has; the first one's length and place. The first key is moved to where it begins at the element itself."""
     writer = DbWriter(inline=False)
     data = bytearray(writer.build({b"key": {revision(n): b"x" * 100 for n in range(2, 200)}, b"meta": {}}))
@@ -184,7 +184,7 @@ def test_a_damaged_branch_page_of_the_keys(at: int, form: str, value: int, said:
         assert max(bbolt.drive(bbolt.writes_plan("db"), Recorder(bytes(data)))) == revision(199)
 
 
-def test_a_deletion_is_another_write_than_what_stands_at_its_revision_elsewhere() -> None:
+def test_a_deletion_differs_from_a_put_at_the_same_revision() -> None:
     one, other = (
         bbolt.drive(bbolt.writes_plan("db"), Recorder(DbWriter().build({b"key": {key: b"x"}, b"meta": {}})))
         for key in (revision(5), revision(5, tombstone=True))
@@ -193,7 +193,7 @@ def test_a_deletion_is_another_write_than_what_stands_at_its_revision_elsewhere(
     assert one != other
 
 
-def test_values_on_overflow_pages() -> None:
+def test_values_on_overflow_pages_are_read() -> None:
     data = DbWriter().build({b"key": {revision(9, 1, True): b"x" * 30_000}, b"meta": {b"consistent_index": bytes(8)}})
     assert bbolt.read_facts(Recorder(data)).revision == 9
     assert snapshot.status(io.BytesIO(data)).total_keys == 2
@@ -215,7 +215,7 @@ def test_compaction_of_everything_keeps_the_revision() -> None:
         (b"", False),
     ],
 )
-def test_a_downgrade_that_was_enabled(value: bytes, enabled: bool) -> None:
+def test_an_enabled_downgrade_is_read(value: bytes, enabled: bool) -> None:
     """As 3.5.16 writes it (membership.DowngradeInfo)."""
     data = DbWriter().build({b"key": {}, b"meta": {}, b"cluster": {b"clusterVersion": b"3.5.0", b"downgrade": value}})
     facts = bbolt.read_facts(Recorder(data))
@@ -226,7 +226,7 @@ def test_a_downgrade_that_was_enabled(value: bytes, enabled: bool) -> None:
     ("member", "kind", "alarm"),
     [(7, 2, bbolt.Alarm(7, "CORRUPT")), (2, 1, bbolt.Alarm(2, "NOSPACE")), (7, 9, bbolt.Alarm(7, "9"))],
 )
-def test_an_alarm_is_of_a_member_and_a_kind(member: int, kind: int, alarm: bbolt.Alarm) -> None:
+def test_an_alarm_is_read_with_its_member_and_type(member: int, kind: int, alarm: bbolt.Alarm) -> None:
     raised = {varint_field(1, member) + varint_field(2, kind): b""}
     data = DbWriter().build({b"key": {}, b"meta": {}, b"alarm": raised})
     assert bbolt.read_facts(Recorder(data)).alarms == (alarm,)
@@ -250,7 +250,7 @@ MOST = (1 << 62) // 4096
         ({"high": MOST + 1}, "invalid values"),
     ],
 )
-def test_a_meta_page_is_believed_only_where_all_of_it_can_be(change: dict[str, int], said: str) -> None:
+def test_an_implausible_meta_page_is_refused_despite_a_valid_checksum(change: dict[str, int], said: str) -> None:
     """Its checksum matches each time: whoever damaged it may have made that, too."""
     one = GOOD | change
     body = struct.pack("<IIIIQQQQQ", one["magic"], one["version"], one["size"], 0, one["root"], 0, 2, one["high"], 7)
@@ -282,7 +282,7 @@ def test_a_meta_page_is_believed_only_where_all_of_it_can_be(change: dict[str, i
         (True, "value+24", "H", 1, "an inline bucket is not a leaf"),
     ],
 )
-def test_a_damaged_page_is_told(inline: bool, at: int | str, form: str, value: int, said: str) -> None:
+def test_a_damaged_page_is_a_format_error(inline: bool, at: int | str, form: str, value: int, said: str) -> None:
     data = bytearray(etcd_db(inline=inline))
     root = bbolt.read_meta(Recorder(bytes(data))).root * 4096
     position, name = struct.unpack_from("<II", data, root + 20)
@@ -309,7 +309,7 @@ def test_a_damaged_page_is_told(inline: bool, at: int | str, form: str, value: i
         (24, "Q", "the next", "the page references form a cycle"),
     ],
 )
-def test_a_small_bucket_of_several_pages_is_read_whole_or_not_at_all(
+def test_a_multi_page_metadata_bucket_is_read_completely_or_refused(
     at: int | None, form: str, value: int | str, said: str
 ) -> None:
     """`at`: in its branch page, how many children it has, and which the first one is."""
@@ -359,7 +359,7 @@ def test_content_that_etcd_never_writes_is_refused(bucket: str, row: tuple[bytes
         stored(**{bucket: dict([row])})
 
 
-def test_a_new_database_says_little() -> None:
+def test_a_new_database_gives_default_facts() -> None:
     facts = stored()
     assert (facts.revision, facts.consistent_index, facts.term, facts.conf_state) == (1, 0, None, None)
     assert (facts.compact_revision, facts.scheduled_compact_revision, facts.downgrade) == (-1, -1, "")
@@ -388,7 +388,7 @@ def test_first_meta_damaged_page_size_is_found_from_the_second() -> None:
     assert bbolt.read_facts(Recorder(bytes(data))).page_size == 16384
 
 
-def test_cut_off_file() -> None:
+def test_a_truncated_database_is_a_format_error() -> None:
     data = etcd_db(500)
     with pytest.raises(FormatError, match="cut off"):
         bbolt.read_facts(Recorder(data), size=len(data) - 4096)
@@ -396,19 +396,19 @@ def test_cut_off_file() -> None:
         bbolt.read_facts(Recorder(data[:-4096]))
 
 
-def test_database_of_something_else() -> None:
+def test_a_bbolt_database_of_another_program_is_refused() -> None:
     data = DbWriter().build({b"services": {b"a": b"b"}})
     with pytest.raises(FormatError, match="not etcd's"):
         bbolt.read_facts(Recorder(data))
 
 
 @pytest.mark.parametrize("data", [b"", bytes(70_000), b"\xff" * 70_000, b"SQLite format 3\0" * 5000])
-def test_no_database(data: bytes) -> None:
+def test_a_file_that_is_no_database_is_refused(data: bytes) -> None:
     with pytest.raises(FormatError):
         bbolt.read_facts(Recorder(data))
 
 
-def test_circles_end() -> None:
+def test_a_page_cycle_is_a_format_error() -> None:
     writer = DbWriter(inline=False)
     data = bytearray(writer.build({b"key": {revision(n): b"x" * 100 for n in range(500)}, b"meta": {}}))
     branch = next(page for page, content in writer.pages.items() if content[8:10] == b"\x01\0")
@@ -424,7 +424,7 @@ def test_circles_end() -> None:
 @pytest.mark.parametrize(
     ("at", "form", "said"), [(10, "<H", "claims 65535 elements"), (12, "<I", "claims 4 overflow pages")]
 )
-def test_the_last_page_of_the_keys_is_not_believed_more_than_fits(at: int, form: str, said: str) -> None:
+def test_the_last_key_page_may_not_overflow_past_the_end_of_the_database(at: int, form: str, said: str) -> None:
     """Only that page tells the revision. Its overflow may reach up to the last page, and not to the one behind."""
     writer = DbWriter(inline=False)
     data = bytearray(writer.build({b"key": {revision(n): b"x" * 100 for n in range(500)}, b"meta": {}}))
@@ -435,7 +435,7 @@ def test_the_last_page_of_the_keys_is_not_believed_more_than_fits(at: int, form:
         bbolt.read_facts(Recorder(bytes(data)), count_keys=False)
 
 
-def test_etcd_writes_meanwhile() -> None:
+def test_a_concurrent_write_causes_a_reread_or_marks_the_facts_unstable() -> None:
     one, other = etcd_db(consistent_index=5), bytearray(etcd_db(consistent_index=6))
     writer = DbWriter()
     (root,) = struct.unpack_from("<Q", other, 4096 + 32)
@@ -456,12 +456,12 @@ def test_etcd_writes_meanwhile() -> None:
     assert not bbolt.read_facts(changing, attempts=1).stable
 
 
-def test_reader_that_answers_too_little() -> None:
+def test_a_reader_returning_too_few_ranges_is_a_format_error() -> None:
     with pytest.raises(FormatError, match="ranges, expected"):
         bbolt.read_facts(lambda ranges: [])
 
 
-def test_an_inline_bucket_that_claims_too_much_is_damage_at_no_page_of_its_own() -> None:
+def test_a_damaged_inline_bucket_is_reported_without_a_page_offset() -> None:
     head = struct.Struct("<QQQHHI")
     data = etcd_db().replace(head.pack(0, 0, 0, 0x02, 3, 0), head.pack(0, 0, 0, 0x02, 999, 0))
     with pytest.raises(FormatError, match=r"^db: the page claims 999 elements"):
@@ -469,7 +469,7 @@ def test_an_inline_bucket_that_claims_too_much_is_damage_at_no_page_of_its_own()
 
 
 @pytest.mark.parametrize("inline", [True, False])
-def test_a_damaged_element_is_told_at_its_place_in_the_file_or_at_none(inline: bool) -> None:
+def test_a_damaged_element_is_reported_with_its_offset_unless_inline(inline: bool) -> None:
     data = bytearray(DbWriter(inline=inline).build({b"key": {}, b"meta": {b"only": b"one"}}))
     element = data.index(b"onlyone") - 16
     struct.pack_into("<I", data, element + 12, 9999)

@@ -57,7 +57,7 @@ def test_a_new_snapshot_becomes_the_base():
 
 
 @pytest.mark.parametrize("other", [long_log(node_id=2), cluster().entries(2, 4, 10).open(11).entries(2, 11, 12)])
-def test_another_log_or_a_shorter_one_is_read_whole(other):
+def test_a_different_or_shorter_wal_is_read_in_full(other):
     mark = Bookmark()
     read(long_log().done(), mark)
     log, asked = read(other.done(), mark)
@@ -73,7 +73,7 @@ def test_damage_after_the_bookmark_is_found():
         read([first, (name, data[:at] + bytes([data[at] ^ 1]) + data[at + 1 :])], mark)
 
 
-def test_a_short_log_is_always_read_whole():
+def test_a_short_wal_is_always_read_in_full():
     segments, mark = cluster().entries(2, 4, 10).done(), Bookmark()
     assert [read(segments, mark)[1] for _ in range(2)] == [[(1, 0)], [(1, 0)]]
 

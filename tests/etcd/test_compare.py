@@ -33,7 +33,9 @@ def fork(one: Log, other: Log) -> int | None:
         ((2, 5), 1, False),
     ],
 )
-def test_a_log_that_goes_on_from_its_first_members_is_whole(snapshot: tuple[int, int], first: int, whole: bool) -> None:
+def test_a_wal_that_reaches_back_to_the_bootstrap_counts_as_complete(
+    snapshot: tuple[int, int], first: int, whole: bool
+) -> None:
     assert log(1, [(2, 9)], snapshot=snapshot, first=first).from_the_beginning is whole
 
 
@@ -49,7 +51,7 @@ def test_a_log_that_goes_on_from_its_first_members_is_whole(snapshot: tuple[int,
         ([], (2, 20), 15, (2, 20)),
     ],
 )
-def test_the_first_place_whose_term_is_known(
+def test_the_first_known_position_comes_from_the_snapshot_or_first_entry(
     runs: list[tuple[int, int]], snapshot: tuple[int, int], first: int, known: tuple[int, int]
 ) -> None:
     assert log(1, runs, snapshot=snapshot, first=first).first_known == Position(*known)
@@ -59,7 +61,7 @@ def test_the_first_place_whose_term_is_known(
     ("count", "snapshot", "first", "known"),
     [(9, (0, 0), 1, 1), (9, (0, 0), 5, 1), (9, (2, 20), 21, 21), (9, (2, 20), 15, 15), (0, (2, 20), 1, 21)],
 )
-def test_from_where_on_changes_of_the_voters_are_told(
+def test_a_wal_reports_the_index_from_which_voter_changes_are_known(
     count: int, snapshot: tuple[int, int], first: int, known: int
 ) -> None:
     runs = [(2, count)] if count else []
@@ -70,19 +72,19 @@ def test_from_where_on_changes_of_the_voters_are_told(
 
 
 @pytest.mark.parametrize(("commit", "forked"), [(9, None), (10, 10), (11, 10)])
-def test_the_decided_index_itself_is_decided(commit: int, forked: int | None) -> None:
+def test_a_difference_at_the_commit_index_itself_is_a_fork(commit: int, forked: int | None) -> None:
     """Both logs differ from entry 10 on; one knows it to be decided, the other up to `commit`."""
     assert fork(log(1, [(2, 9), (3, 5)], commit=14, term=4), log(2, [(2, 9), (4, 5)], commit=commit)) == forked
 
 
 @pytest.mark.parametrize(("commit", "forked"), [(19, None), (20, 20), (21, 20)])
-def test_a_snapshot_contradicts_decided_entries_only(commit: int, forked: int | None) -> None:
+def test_a_snapshot_conflicts_only_with_committed_entries(commit: int, forked: int | None) -> None:
     """The other's entry 20 is of an older term: a leader without quorum wrote it, unless it was decided."""
     received = log(1, [], snapshot=(3, 20), commit=20, term=3)
     assert fork(received, log(2, [(2, 25)], commit=commit, term=3)) == forked
 
 
-def test_one_entry_that_both_have_tells_them_apart() -> None:
+def test_a_single_differing_entry_shows_divergence() -> None:
     assert fork(log(1, [(2, 1)]), log(2, [(2, 1)], salt=1)) == 1
     assert compare_logs(log(1, [(2, 1)], commit=0), log(2, [(3, 1)], commit=0)).differ_from == 1
 
@@ -90,7 +92,7 @@ def test_one_entry_that_both_have_tells_them_apart() -> None:
 # --- log matching ---
 
 
-def test_equal_terms_after_different_ones_are_two_histories() -> None:
+def test_equal_terms_after_different_ones_are_a_fork() -> None:
     """Somebody has reset etcd1 by hand at 9; it and the others were in term 3 at the same time."""
     reset = log(1, [(2, 9), (2, 2), (3, 9)], commit=9)
     assert fork(reset, log(2, [(2, 9), (3, 9)], commit=9)) == 12
@@ -99,7 +101,7 @@ def test_equal_terms_after_different_ones_are_two_histories() -> None:
     assert fork(log(1, [(2, 11), (3, 9)]), log(2, [(2, 9), (3, 11)])) == 10
 
 
-def test_they_differ_from_the_first_difference_on() -> None:
+def test_divergence_is_reported_at_the_first_differing_index() -> None:
     found = compare_logs(log(1, [(2, 5), (4, 5)], commit=0, term=9), log(2, [(3, 10)], commit=0, term=9))
     assert (found.first, found.last, found.differ_from, found.fork) == (1, 0, 1, None)
 
@@ -107,7 +109,7 @@ def test_they_differ_from_the_first_difference_on() -> None:
 # --- no common index ---
 
 
-def test_terms_never_fall() -> None:
+def test_a_lower_committed_term_at_a_higher_index_is_a_fork() -> None:
     """(term 5, index 6000) is decided on one, (term 2, index 9000) on the other."""
     one = log(1, [(5, 10)], first=5991, snapshot=(5, 5990), term=9)
     assert fork(one, log(2, [(2, 10)], first=8991, snapshot=(2, 8990), term=9)) == 6000
@@ -115,14 +117,14 @@ def test_terms_never_fall() -> None:
     assert fork(one, log(2, [], snapshot=(4, 9000), term=9)) == 6000
 
 
-def test_what_is_not_decided_may_be_of_any_term() -> None:
+def test_uncommitted_entries_of_any_term_are_no_fork() -> None:
     one = log(1, [(5, 10)], first=5991, snapshot=(4, 5990), commit=5990, term=9)
     assert fork(one, log(2, [(4, 10)], first=8991, snapshot=(4, 8990), term=9)) is None
     # the same place: nothing is above the other
     assert fork(log(1, [], snapshot=(5, 6000), term=9), log(2, [(2, 1)], first=6000, commit=0, term=9)) is None
 
 
-def test_a_leader_of_a_later_term_had_what_was_decided() -> None:
+def test_a_later_leader_lacking_committed_entries_is_a_fork() -> None:
     knows = log(1, [(2, 20)], commit=20, term=4)
     assert fork(knows, log(2, [(2, 9), (5, 5)], commit=9)) == 20
     assert fork(knows, log(2, [(2, 9), (3, 20), (5, 5)], commit=9)) == 20
@@ -145,7 +147,7 @@ def alone(**more: object) -> Log:
     return log(1, [(4, 100)], first=25001, snapshot=(4, 25000), **(values | more))  # type: ignore[arg-type]
 
 
-def test_a_removed_member_never_comes_back() -> None:
+def test_a_removed_member_that_is_a_voter_later_shows_a_fork() -> None:
     assert fork(alone(), log(2, [(7, 100)], first=40001, snapshot=(7, 40000))) == 25000
     assert fork(alone(), log(2, [], snapshot=(4, 25000))) == 25000
     assert fork(alone(), log(2, [(4, 100)], first=24801, snapshot=(4, 24800))) is None
@@ -153,13 +155,13 @@ def test_a_removed_member_never_comes_back() -> None:
     assert [fork(later, log(2, [], snapshot=(4, at), voters=(1, 2))) for at in (24999, 25000)] == [None, 25000]
 
 
-def test_where_the_place_is_not_known_the_commit_is() -> None:
+def test_a_removal_at_an_unknown_index_is_bounded_by_the_commit_index() -> None:
     one = alone(removed_at={})
     assert fork(one, log(2, [(4, 99)], first=25001, snapshot=(4, 25000), commit=25099)) is None
     assert fork(one, log(2, [(7, 99)], first=25101, snapshot=(7, 25100))) == 25100
 
 
-def test_who_holds_the_removal_without_knowing_it_decided_does_not_vote_after_it() -> None:
+def test_an_uncommitted_copy_of_a_removal_is_no_fork_but_a_missing_one_is() -> None:
     """etcd2 holds what etcd1 knows to be decided, and yet votes there: its history never removed it."""
     one = log(1, [(2, 20)], voters=(1,), removed=(2, 3), removed_at={2: 15, 3: 16})
     for entries, found in ((14, None), (15, 15), (20, 15), (30, 15)):
@@ -173,7 +175,7 @@ def test_who_holds_the_removal_without_knowing_it_decided_does_not_vote_after_it
 # --- time ---
 
 
-def test_a_term_for_each_entry_costs_no_more_than_its_length() -> None:
+def test_comparing_wals_with_a_term_per_entry_takes_linear_time() -> None:
     def seconds(count: int) -> float:
         logs = [log(n, [(term, 1) for term in range(2, count)]) for n in (1, 2)]
         begun = time.process_time()
@@ -187,7 +189,7 @@ def test_a_term_for_each_entry_costs_no_more_than_its_length() -> None:
 # --- who was ever a member ---
 
 
-def test_of_whom_the_further_one_has_never_heard_is_of_another_history() -> None:
+def test_a_member_unknown_to_the_more_advanced_wal_shows_a_fork() -> None:
     """A learner of a cluster that was begun anew by its only voter: no entry of the two has a place in common."""
     anew = log(1, [(1, 1), (2, 21)], voters=(1,), learners=(5,))
     behind = log(2, [], snapshot=(2, 19), first=20, voters=(1,), learners=(2, 3), commit=19)
@@ -199,7 +201,7 @@ def test_of_whom_the_further_one_has_never_heard_is_of_another_history() -> None
     assert fork(left, behind) is None
 
 
-def test_who_is_not_decided_further_need_not_have_heard_of_anybody() -> None:
+def test_a_member_unknown_to_a_less_advanced_wal_is_no_fork() -> None:
     behind = log(2, [], snapshot=(2, 19), first=20, voters=(1,), learners=(2, 3), commit=19)
     assert fork(log(1, [(1, 1), (2, 17)], voters=(1,)), behind) is None
     assert fork(log(1, [(1, 1), (2, 18)], voters=(1,)), behind) == 19

@@ -17,7 +17,7 @@ LARGE = 2**64 - 1
 
 
 @pytest.mark.parametrize("name", ["ноде-é", 'n"1 $(id)', "etcd.1.example.net ", "0", "a=b,c=http://x:1", "\u202egnp"])
-def test_a_member_of_any_name(name: str) -> None:
+def test_a_member_with_any_name_is_parsed(name: str) -> None:
     text = json.dumps({"members": [{"ID": LARGE, "name": name, "peerURLs": ["http://10.9.0.1:2380"]}]})
     [member] = parse_member_list(text).members
     assert (member.id, member.name, member.peer_urls, member.client_urls) == (
@@ -37,7 +37,7 @@ def test_a_member_of_any_name(name: str) -> None:
         ({"ID": 3, "peerURLs": ["http://a:2380"], "isLearner": True, "clientURLs": []}, True),
     ],
 )
-def test_one_that_never_started(row: dict[str, Any], learner: bool) -> None:
+def test_an_unstarted_member_is_parsed_without_name_and_client_urls(row: dict[str, Any], learner: bool) -> None:
     [member] = parse_member_list(json.dumps({"header": {"cluster_id": LARGE}, "members": [row]})).members
     assert (member.name, member.client_urls, member.learner) == ("", (), learner)
     assert list(member.peer_urls) == row["peerURLs"]
@@ -64,7 +64,7 @@ STATUS = {"version": "3.6.0", "dbSize": 4096, "raftIndex": 8, "raftTerm": 2}
         ({"errors": ["etcdserver: no leader"], "header": {"member_id": 2**63, "raft_term": 7}}, 0),
     ],
 )
-def test_a_status_with_words_that_are_not_known(more: dict[str, Any], wanted: int) -> None:
+def test_unknown_status_fields_are_ignored(more: dict[str, Any], wanted: int) -> None:
     [status] = parse_endpoint_status(json.dumps([{"Endpoint": "https://127.0.0.1:2379", "Status": STATUS | more}]))
     assert (status.version, status.leader, status.raft_index) == ("3.6.0", wanted, 8)
     assert status.header.member_id == more.get("header", {}).get("member_id", 0)
@@ -76,7 +76,7 @@ def test_errors_that_are_no_list_of_texts_are_refused(errors: object) -> None:
         parse_endpoint_status(json.dumps([{"Endpoint": "x", "Status": STATUS | {"errors": errors}}]))
 
 
-def test_what_is_left_out_of_health_and_alarms() -> None:
+def test_omitted_health_and_alarm_fields_get_defaults() -> None:
     [health] = parse_endpoint_health("127.0.0.1:2379 is healthy: successfully committed proposal")
     assert (health.endpoint, health.healthy, health.took) == ("127.0.0.1:2379", True, None)
     [alarm] = parse_alarm_list('{"alarms":[{"memberID":1}]}')
@@ -84,6 +84,6 @@ def test_what_is_left_out_of_health_and_alarms() -> None:
 
 
 @pytest.mark.parametrize("value", [-1, 0, 2**64, 1.5, "x", None, [1], True])
-def test_an_id_that_is_none_is_refused(value: object) -> None:
+def test_an_invalid_member_id_is_refused(value: object) -> None:
     with pytest.raises(FormatError):
         parse_member_list(json.dumps({"members": [{"ID": value, "name": "a"}]}))

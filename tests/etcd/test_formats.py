@@ -36,7 +36,7 @@ def test_varint_round_trip(value: int) -> None:
     assert protobuf.read_varint(data, 0, len(data)) == (value, len(data))
 
 
-def test_numbers_of_every_length() -> None:
+def test_varints_of_every_length_round_trip() -> None:
     for bits in range(65):
         for value in {(1 << bits) - 1, 1 << bits, (1 << bits) + 1} - {1 << 64, (1 << 64) + 1}:
             data = protobuf.write_varint(value)
@@ -65,7 +65,7 @@ def test_bad_fields_name_their_offset(data: bytes, message: str) -> None:
     assert caught.value.offset >= 100
 
 
-def test_each_field_is_told_with_its_place() -> None:
+def test_each_protobuf_field_is_returned_with_its_offset() -> None:
     data = bytes_field(1, b"ab") + varint_field(2, 300) + b"\x1d\x07\0\0\0"
     assert list(protobuf.fields(data, base=100)) == [
         protobuf.Field(1, protobuf.BYTES, 0, b"ab", 102),
@@ -74,7 +74,7 @@ def test_each_field_is_told_with_its_place() -> None:
     ]
 
 
-def test_a_list_of_numbers_is_packed_or_not() -> None:
+def test_packed_and_unpacked_number_lists_are_read_alike() -> None:
     one_by_one = varint_field(1, 7) + varint_field(1, 300)
     packed = bytes_field(1, write_varint(7) + write_varint(300))
     assert membership.conf_state(one_by_one) == membership.conf_state(packed) == membership.ConfState((7, 300), ())
@@ -95,7 +95,7 @@ def test_frame_is_padded_to_eight() -> None:
 
 @pytest.mark.parametrize("crc", [0, 127, 1 << 27, 1 << 28, (1 << 32) - 1])
 @pytest.mark.parametrize("size", [None, 0, 1, 2, 127, 128, 20_000])
-def test_the_head_of_a_record_tells_its_kind_its_checksum_and_where_its_data_lies(
+def test_a_record_header_gives_type_checksum_and_data_offset(
     size: int | None, crc: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     data = frame_record(ENTRY, None if size is None else b"x" * size, crc)
@@ -118,18 +118,18 @@ def test_a_checksum_has_32_bits_however_many_are_written() -> None:
     assert parse_head(data, 0, len(data)) == (ENTRY, 7, len(data) - 1, 1)
 
 
-def test_what_only_asks_is_told_by_how_it_asks() -> None:
+def test_read_only_requests_are_classified_by_type() -> None:
     assert entries.read_kind(varint_field(1, 7) + bytes_field(2, b"QGET")) == entries.READ_V2
     assert entries.read_kind(bytes_field(10, b"")) == entries.READ
     assert entries.read_kind(bytes_field(10, varint_field(1, 1))) is None
 
 
-def test_a_record_with_its_fields_in_another_order_is_one_all_the_same() -> None:
+def test_a_record_with_reordered_fields_is_parsed() -> None:
     data = varint_field(2, 7) + varint_field(1, ENTRY) + bytes_field(3, b"xy")
     assert parse_record(data, 0, len(data), "") == (ENTRY, 7, len(data) - 2, 2)
 
 
-def test_only_what_etcd_writes_is_taken_for_a_record() -> None:
+def test_the_scan_after_damage_accepts_only_well_formed_records() -> None:
     """Where one is looked for behind damage: its frame, its tags, its kind and the length of its data must all be right."""
     good = frame_record(ENTRY, b"x" * 12, 1 << 30)
     found = _glance(bytes(8) + good, 8, 8 + len(good))
@@ -144,7 +144,7 @@ def test_only_what_etcd_writes_is_taken_for_a_record() -> None:
     assert _glance(uneven, 0, len(good)) is None, "nothing pads it"
 
 
-def test_a_kind_of_two_bytes_is_not_read_as_one() -> None:
+def test_a_two_byte_record_type_is_not_read_as_one_byte() -> None:
     """It would be the second byte of the kind that is taken for the checksum's tag."""
     checksum_and_data = b"\xff\xff\xff\xff\x0f" + bytes_field(3, b"x")
     for kind, read in ((0x7F, True), (0x80, False)):
@@ -153,7 +153,7 @@ def test_a_kind_of_two_bytes_is_not_read_as_one() -> None:
 
 
 @pytest.mark.parametrize("text", ["", "xyz", "0x12", "1" * 17, "-1", "\u0663", "AB"])
-def test_member_ids(text: str) -> None:
+def test_an_invalid_member_id_is_a_format_error(text: str) -> None:
     with pytest.raises(FormatError):
         parse_member_id(text)
 
@@ -166,7 +166,7 @@ def test_hex_id_round_trip() -> None:
 # -- .snap
 
 
-def test_snap() -> None:
+def test_a_snap_file_gives_term_index_and_members() -> None:
     found = read_snap(*snap(3, 20, [(1, "n1", False), (4, "n4", True)], removed=[2]))
     assert (found.term, found.index) == (3, 20)
     assert found.configuration.voters == {1}
@@ -175,7 +175,7 @@ def test_snap() -> None:
     assert [(member.name, member.learner) for member in found.members] == [("n1", False), ("n4", True)]
 
 
-def test_snap_names() -> None:
+def test_snap_and_wal_file_names_are_parsed() -> None:
     assert parse_name("0000000000000013-0000000000000014.snap") == (19, 20)
     assert wal.parse_name("0000000000000013-0000000000000014.wal") == (19, 20)
 
@@ -196,7 +196,7 @@ def test_a_snap_without_a_checksum_or_a_body_is_empty(data: bytes) -> None:
         ({"2": {"Children": {"users": {}, "roles": {"Children": {"guest": {}}}}}}, True),
     ],
 )
-def test_what_a_client_has_put_into_the_v2_store(more: dict[str, object], foreign: bool) -> None:
+def test_client_keys_in_the_v2_store_are_detected(more: dict[str, object], foreign: bool) -> None:
     """`/0` is etcd's own; `/2` are the users, of whom there may be none."""
     name, data = snap(3, 20)
     outer = protobuf.message(data, {2: protobuf.BYTES})[2].data
@@ -221,7 +221,7 @@ def test_any_flip_in_a_snap_is_seen() -> None:
     "store",
     [b"", b"[]", b"{", b'{"Root":[]}', b'{"Root":{"Children":{"0":1}}}', b"[" * 200_000, b'{"a":' + b"9" * 5000 + b"}"],
 )
-def test_snap_with_a_strange_store(store: bytes) -> None:
+def test_a_snap_with_a_malformed_store_is_refused(store: bytes) -> None:
     body = bytes_field(1, store) + bytes_field(2, varint_field(2, 5) + varint_field(3, 1))
     with pytest.raises(FormatError):
         read_snap("x", varint_field(1, crc32c(body)) + bytes_field(2, body))
@@ -240,7 +240,7 @@ def test_ids_are_made_as_etcd_makes_them(version: str) -> None:
     assert cluster_id([log.node_id]) == log.cluster_id
 
 
-def test_a_configuration_is_as_long_as_may_be(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_conf_state_size_limit_is_exact(monkeypatch: pytest.MonkeyPatch) -> None:
     data = varint_field(1, 7) + varint_field(2, 9)
     monkeypatch.setattr(membership, "MAX_CONF_STATE", len(data))
     assert membership.conf_state(data) == membership.ConfState((7,), (9,))
@@ -248,7 +248,7 @@ def test_a_configuration_is_as_long_as_may_be(monkeypatch: pytest.MonkeyPatch) -
         membership.conf_state(data + b"x")
 
 
-def test_a_value_of_the_v2_store_is_a_text() -> None:
+def test_a_non_string_v2_store_value_is_refused() -> None:
     children = {"members": {"Children": {}}, "removed_members": {"Children": {}}, "version": {"Value": 3}}
     store = json.dumps({"Root": {"Children": {"0": {"Children": children}}}}).encode()
     with pytest.raises(FormatError, match="a value in the v2 store is not a string"):
@@ -256,7 +256,7 @@ def test_a_value_of_the_v2_store_is_a_text() -> None:
 
 
 @pytest.mark.parametrize("urls", ["http://n1:2380", {"http://n1:2380": 1}, [1], ["http://n1:2380", None]])
-def test_what_is_no_list_of_urls_is_refused(urls: object) -> None:
+def test_an_invalid_url_list_is_refused(urls: object) -> None:
     assert member_from_json({"peerURLs": ["http://n1:2380"], "clientURLs": None}, 7, source="x").client_urls == ()
     with pytest.raises(FormatError, match="expected a list of URLs"):
         member_from_json({"peerURLs": urls}, 7, source="x")
@@ -265,7 +265,7 @@ def test_what_is_no_list_of_urls_is_refused(urls: object) -> None:
 # -- snapshot files
 
 
-def test_snapshot_with_and_without_checksum() -> None:
+def test_a_snapshot_is_read_with_or_without_a_checksum() -> None:
     data = etcd_db(300)
     bare = snapshot.read_snapshot(io.BytesIO(data))
     assert not bare.checksum.present
@@ -280,7 +280,7 @@ def test_snapshot_with_and_without_checksum() -> None:
     assert facts.status.total_keys == 300 + 9
 
 
-def test_cut_snapshot() -> None:
+def test_a_truncated_snapshot_is_refused() -> None:
     data = etcd_db(300)
     with pytest.raises(FormatError, match="cut off"):
         snapshot.read_snapshot(io.BytesIO(data[:-8192]))
@@ -295,7 +295,7 @@ def recorded(version: str, name: str) -> str:
 
 
 @pytest.mark.parametrize("version", cases.VERSIONS)
-def test_etcdctl_of_every_version(version: str) -> None:
+def test_etcdctl_output_of_every_version_is_parsed(version: str) -> None:
     def text(name: str) -> str:
         return cases.text(version, name)
 
@@ -329,7 +329,7 @@ def test_etcdctl_of_every_version(version: str) -> None:
 
 
 @pytest.mark.parametrize("version", cases.VERSIONS)
-def test_etcdctl_without_quorum(version: str) -> None:
+def test_etcdctl_output_without_quorum_is_parsed(version: str) -> None:
     (status,) = etcdctl.parse_endpoint_status(recorded(version, "lost-endpoint-status"))
     assert status.leader == 0
     assert status.errors == (("etcdserver: no leader",) if version > "3.4" else ())
@@ -341,7 +341,7 @@ def test_etcdctl_without_quorum(version: str) -> None:
     assert etcdctl.parse_get(recorded(version, "lost-get-serializable")).count == 1
 
 
-def test_unhealthy_as_text() -> None:
+def test_a_plain_text_unhealthy_response_is_parsed() -> None:
     (health,) = etcdctl.parse_endpoint_health(
         "http://1:2379 is unhealthy: failed to commit proposal: context deadline exceeded\nError: unhealthy cluster\n"
     )
@@ -350,7 +350,7 @@ def test_unhealthy_as_text() -> None:
     )
 
 
-def test_alarms() -> None:
+def test_the_alarm_list_is_parsed() -> None:
     text = '{"header":{},"alarms":[{"memberID":10276657743932975437,"alarm":1},{"memberID":2,"alarm":2}]}'
     assert etcdctl.parse_alarm_list(text) == (
         bbolt.Alarm(10276657743932975437, "NOSPACE"),
@@ -375,7 +375,7 @@ def test_alarms() -> None:
         '[{"Status":{"leader":1.5},"HashKV":{"hash":1e3},"endpoint":"x","health":"yes"}]',
     ],
 )
-def test_etcdctl_rubbish(parse: Callable[[str], object], text: str) -> None:
+def test_malformed_etcdctl_output_is_a_format_error(parse: Callable[[str], object], text: str) -> None:
     with pytest.raises(FormatError):
         parse(text)
 
@@ -395,7 +395,7 @@ ID = 2**63 + 5
         ({"ID": ID, "name": "x", "newInEtcd4": {"a": [1]}, "peerURLs": []}, "x", False),
     ],
 )
-def test_members_as_they_are_named(row: dict[str, object], name: str, learner: bool) -> None:
+def test_the_member_list_gives_id_name_and_learner_flag(row: dict[str, object], name: str, learner: bool) -> None:
     text = json.dumps({"header": {"cluster_id": 2**64 - 1}, "members": [row]})
     found = etcdctl.parse_member_list(text)
     [member] = found.members
@@ -412,7 +412,7 @@ def test_members_as_they_are_named(row: dict[str, object], name: str, learner: b
         {"header": {"cluster_id": str(ID), "member_id": ID, "raft_term": 2}, "notKnownYet": [[[]]]},
     ],
 )
-def test_status_of_later_versions(more: dict[str, object]) -> None:
+def test_the_status_of_newer_versions_is_parsed(more: dict[str, object]) -> None:
     body: dict[str, object] = {
         "header": {"cluster_id": ID, "member_id": ID, "revision": 5},
         "version": "3.6.4",
@@ -424,17 +424,17 @@ def test_status_of_later_versions(more: dict[str, object]) -> None:
 
 
 @pytest.mark.parametrize("value", [{"name": 1}, {"isLearner": "yes"}, {"name": ["n1"], "isLearner": 1}])
-def test_a_members_attributes_are_of_their_kinds(value: dict[str, object]) -> None:
+def test_member_attributes_of_a_wrong_type_are_refused(value: dict[str, object]) -> None:
     with pytest.raises(FormatError, match="have a wrong type"):
         member_from_json(value, 1, source="x")
 
 
-def test_only_a_whole_duration_is_one() -> None:
+def test_a_duration_with_surrounding_text_is_not_parsed() -> None:
     texts = ("1m2.5s", "2ms", "", "soon", "2ms or so", "in 2ms")
     assert [etcdctl._seconds(text) for text in texts] == [62.5, 0.002, None, None, None, None]
 
 
-def test_lists_of_another_kind_are_refused() -> None:
+def test_a_member_list_with_non_objects_is_refused() -> None:
     for text in ('{"members": [1]}', '{"members": [{"ID": 1}, 2]}', '{"members": {"ID": 1}}'):
         with pytest.raises(FormatError, match="is not a list of objects"):
             etcdctl.parse_member_list(text)
@@ -443,7 +443,7 @@ def test_lists_of_another_kind_are_refused() -> None:
 @pytest.mark.parametrize(
     ("store", "voters", "bad"), [(b"no JSON", b"\x08\x01", b"no JSON"), (b"{}", b"\x0f!", b"\x0f!")]
 )
-def test_what_is_wrong_in_a_snap_is_told_by_its_place_in_the_file(store: bytes, voters: bytes, bad: bytes) -> None:
+def test_an_error_in_a_snap_names_its_file_offset(store: bytes, voters: bytes, bad: bytes) -> None:
     body = bytes_field(1, store) + bytes_field(2, bytes_field(1, voters) + varint_field(2, 9) + varint_field(3, 2))
     data = varint_field(1, crc32c(body)) + bytes_field(2, body)
     with pytest.raises(FormatError) as caught:
@@ -463,7 +463,7 @@ def test_a_file_that_was_cut_anywhere_is_hashed_to_its_last_byte(size: int) -> N
 
 
 @pytest.mark.parametrize("behind", [0, 32, 511])
-def test_the_seal_takes_the_place_of_what_is_behind_the_last_page(behind: int) -> None:
+def test_sealing_replaces_bytes_after_the_last_page_with_the_checksum(behind: int) -> None:
     pages = b"p" * 4096
     file = io.BytesIO(pages + b"x" * behind)
     snapshot.seal(file)

@@ -48,13 +48,13 @@ def chain(kinds: str, crc: int = 1 << 31) -> bytes:
     ],
 )
 @pytest.mark.parametrize("before", [0, 8, 24])
-def test_an_entry_behind_a_state_behind_an_entry_is_of_a_later_flush(kinds: str, last: int | None, before: int) -> None:
+def test_an_entry_state_entry_sequence_proves_a_later_flush(kinds: str, last: int | None, before: int) -> None:
     """The state alone is not flushed, so the entry behind it is what proves that all before had reached the disk."""
     data = b"\xff" * before + chain(kinds)
     assert frames._later_flush(data, 0) == (None if last is None else before + 32 * last)
 
 
-def test_of_what_follows_only_so_much_is_looked_at(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_search_for_a_later_flush_stops_at_its_budget(monkeypatch: pytest.MonkeyPatch) -> None:
     data = bytes(80) + chain("ESE")
     found = 80 + 2 * 32
     monkeypatch.setattr(frames, "_LOOK_AHEAD", 81)
@@ -68,7 +68,7 @@ def test_of_what_follows_only_so_much_is_looked_at(monkeypatch: pytest.MonkeyPat
     assert frames._later_flush(data, 0) is None
 
 
-def test_a_damaged_record_at_the_very_end_of_a_file_is_no_torn_one() -> None:
+def test_a_complete_but_damaged_last_record_is_not_a_torn_write() -> None:
     """All of its bytes got there."""
     writer = cluster().entries(2, 4, 9)
     name, data = writer.done()[0]
@@ -90,7 +90,7 @@ def test_zeros_behind_the_last_record_are_its_preallocated_space(more: int, reas
     assert torn is None or torn.reason.startswith(reason)
 
 
-def test_a_head_that_did_not_get_to_the_disk_tells_no_length() -> None:
+def test_an_incomplete_record_header_gives_no_length() -> None:
     """Too few bytes of it, or a sector of zeros; there, it tells all of the record."""
     record = chain("E")[8:]
     assert frames._claimed_length(record, 0, len(record)) == 22
@@ -100,7 +100,7 @@ def test_a_head_that_did_not_get_to_the_disk_tells_no_length() -> None:
     assert frames._claimed_length(late, SECTOR - 4, len(late)) is None
 
 
-def test_a_head_that_ends_before_its_length_is_none() -> None:
+def test_a_header_cut_before_its_length_field_is_not_parsed() -> None:
     head = frame_record(ENTRY, put("k"), 1 << 31)[8:]
     assert head[8] == 0x1A
     assert frames.parse_head(head, 0, 9) is None

@@ -13,7 +13,7 @@ from tests.etcd import fuzz
 
 
 @pytest.mark.long
-def test_mutations() -> None:
+def test_mutated_inputs_are_parsed_or_refused_quickly() -> None:
     scores = fuzz.run(200 * len(fuzz.TARGETS), seed=7)
     for score in scores.values():
         assert score.seen == 200
@@ -21,7 +21,7 @@ def test_mutations() -> None:
     assert any(score.refused for score in scores.values())
 
 
-def test_the_seeds_are_good() -> None:
+def test_the_fuzz_seed_inputs_are_valid() -> None:
     """Otherwise nothing behind the first check would be reached."""
     for source in fuzz.SOURCES:
         fuzz.read_wal(source, source.wal)
@@ -35,6 +35,6 @@ def test_the_seeds_are_good() -> None:
 @pytest.mark.parametrize("target", fuzz.TARGETS, ids=lambda target: target.name)
 @given(data=st.binary(max_size=4096))
 @settings(max_examples=60, deadline=None, suppress_health_check=[HealthCheck.too_slow])
-def test_random_bytes(target: fuzz.Target, data: bytes) -> None:
+def test_random_bytes_raise_only_format_errors(target: fuzz.Target, data: bytes) -> None:
     with contextlib.suppress(FormatError):
         target.read(data)

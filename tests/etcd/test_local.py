@@ -42,7 +42,7 @@ def test_a_segment_is_read_without_those_before_it(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("version", cases.VERSIONS)
 @pytest.mark.parametrize("below", ["", "member"])
-def test_data_directory(tmp_path: Path, version: str, below: str) -> None:
+def test_a_data_directory_is_described_as_text_and_json(tmp_path: Path, version: str, below: str) -> None:
     found = inspect(lay_out(tmp_path, version, "three", "n1") / below)
     assert found.kind == "data directory"
     assert found.sound
@@ -58,7 +58,7 @@ def test_data_directory(tmp_path: Path, version: str, below: str) -> None:
 
 
 @pytest.mark.parametrize("version", cases.VERSIONS)
-def test_parts_of_it(tmp_path: Path, version: str) -> None:
+def test_parts_of_a_data_directory_can_be_inspected_alone(tmp_path: Path, version: str) -> None:
     member = lay_out(tmp_path, version, "three", "n1") / "member"
     whole = inspect(tmp_path)
     assert isinstance(whole.log, Log)
@@ -81,7 +81,7 @@ def test_parts_of_it(tmp_path: Path, version: str) -> None:
     assert to_json(db)["snapshot"]["status"]["totalKey"] > 0
 
 
-def test_snapshot(tmp_path: Path) -> None:
+def test_inspecting_a_snapshot_verifies_its_checksum(tmp_path: Path) -> None:
     path = tmp_path / "snapshot.db"
     content = cases.file("3.5.16", "single", "snapshot.db")
     path.write_bytes(content)
@@ -100,7 +100,7 @@ def test_a_bare_database_has_no_checksum_that_could_be_wrong(tmp_path: Path) -> 
     assert inspect(path).sound
 
 
-def test_a_database_without_a_log_is_a_directory_of_data_all_the_same(tmp_path: Path) -> None:
+def test_a_data_directory_without_a_wal_still_shows_its_database(tmp_path: Path) -> None:
     (tmp_path / "snap").mkdir()
     (tmp_path / "snap/db").write_bytes(etcd_db(3))
     found = inspect(tmp_path)
@@ -109,7 +109,7 @@ def test_a_database_without_a_log_is_a_directory_of_data_all_the_same(tmp_path: 
     assert isinstance(inspect(tmp_path).db, Broken)
 
 
-def test_a_log_without_a_snap_file_has_its_names_from_the_database(tmp_path: Path) -> None:
+def test_without_a_snap_file_member_names_come_from_the_database(tmp_path: Path) -> None:
     """As 3.7 writes it; before that none starts on it."""
     writer = WalWriter().open().entries(2, 1, 5).open(6).snapshot(2, 5, voters=(1,)).entries(2, 6, 9).state(2, 1, 9)
     (tmp_path / "wal").mkdir()
@@ -134,7 +134,7 @@ def test_a_file_larger_than_any_of_etcds_is_not_read(tmp_path: Path, monkeypatch
         inspect(tmp_path / name)
 
 
-def test_a_damaged_segment_is_told_by_its_own_name(tmp_path: Path) -> None:
+def test_a_damaged_segment_is_named_in_the_error(tmp_path: Path) -> None:
     name = "0000000000000007-00000000000000ff.wal"
     (tmp_path / name).write_bytes(frame_record(CRC, None, 5) + b"\xff" * 100)
     with pytest.raises(FormatError, match=name):
@@ -163,13 +163,13 @@ def test_damage_is_shown_beside_the_rest(tmp_path: Path) -> None:
         ((2, 9), "", "  snapshot    at index 9 (WAL record only, no .snap file)"),
     ],
 )
-def test_it_is_told_from_which_snapshot_a_log_goes_on(snapshot: tuple[int, int], name: str, line: str) -> None:
+def test_the_description_names_the_wals_base_snapshot(snapshot: tuple[int, int], name: str, line: str) -> None:
     read = replace(log(1, [(2, 5)], first=snapshot[1] + 1, snapshot=snapshot), snap_name=name)
     text = describe(Inspection(Path("d"), "WAL directory", log=read))
     assert [each for each in text.splitlines() if "snapshot" in each] == [line][: len(line)]
 
 
-def test_all_that_a_person_should_know_is_told() -> None:
+def test_the_description_includes_every_warning() -> None:
     members = (
         Member(1, "n1", ("http://1",), ()),
         Member(2, "", ("http://2", "http://2b"), (), learner=True),
@@ -223,7 +223,7 @@ def test_all_that_a_person_should_know_is_told() -> None:
     assert to_json(found)["packed"] == "tar"
 
 
-def test_of_what_is_well_little_is_told() -> None:
+def test_the_description_of_intact_data_is_short() -> None:
     found = Inspection(Path("d"), "data directory", log=log(1, [(2, 10)], voters=(1,)), db=database(7, applied=8))
     assert describe(found).splitlines() == [
         "d: data directory",
@@ -246,7 +246,7 @@ def test_of_what_is_well_little_is_told() -> None:
     ]
 
 
-def test_a_segment_whose_beginning_is_damaged_is_still_one(tmp_path: Path) -> None:
+def test_a_segment_with_a_damaged_start_is_still_treated_as_a_wal(tmp_path: Path) -> None:
     """Set aside by etcd or a person, under whatever name; what is called so is never read as a database."""
     for name in ("0.wal", "0000000000000000-0000000000000000.wal.broken"):
         (tmp_path / name).write_bytes(b"\xff" * 100)
@@ -273,7 +273,7 @@ def test_wal_that_lost_entries_contradicts_the_database(tmp_path: Path) -> None:
     assert "contradiction" in to_json(found)
 
 
-def test_nothing_to_inspect(tmp_path: Path) -> None:
+def test_a_path_without_etcd_data_is_reported(tmp_path: Path) -> None:
     with pytest.raises(InputError, match="not an etcd data directory"):
         inspect(tmp_path)
     with pytest.raises(InputError, match="No such file"):
@@ -286,7 +286,7 @@ def test_nothing_to_inspect(tmp_path: Path) -> None:
     assert isinstance(inspect(tmp_path).log, Broken)
 
 
-def test_what_is_damaged_or_contradicts_itself_is_not_sound() -> None:
+def test_damaged_or_inconsistent_data_is_not_reported_as_intact() -> None:
     mine, db = log(1, [(2, 20)]), database(10, applied=20)
     broken = Broken("damaged", "0.wal", 1)
     good = Inspection(Path("x"), "data directory", log=mine, db=db)

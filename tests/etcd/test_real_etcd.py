@@ -86,7 +86,7 @@ def killed_cluster(version: str, directory: Path) -> tuple[Path, str]:
     raise AssertionError("ten times the kill came too late to prove anything")
 
 
-def test_raised_commit_keeps_the_last_acknowledged_write(version: str, tmp_path: Path) -> None:
+def test_advancing_the_commit_index_keeps_the_last_acknowledged_write(version: str, tmp_path: Path) -> None:
     survivor, last = killed_cluster(version, tmp_path / "cluster")
     log = read(survivor)
     append = raise_commit(log)
@@ -104,14 +104,14 @@ def test_raised_commit_keeps_the_last_acknowledged_write(version: str, tmp_path:
     assert after.cluster_id == log.cluster_id
 
 
-def test_without_it_the_write_is_lost(version: str, tmp_path: Path) -> None:
+def test_without_advancing_the_commit_index_the_last_write_is_lost(version: str, tmp_path: Path) -> None:
     """The fault that the record is there for; without it the test above would prove nothing."""
     survivor, last = killed_cluster(version, tmp_path / "cluster")
     with reset(version, survivor, tmp_path / "lost", None) as (cluster, _):
         assert etcdctl.parse_get(cluster.ctl("get", last, "-w", "json").stdout).count == 0
 
 
-def test_raised_commit_under_load(version: str, tmp_path: Path) -> None:
+def test_advancing_the_commit_index_keeps_all_writes_after_a_kill_under_load(version: str, tmp_path: Path) -> None:
     """Several writers, SIGKILL of all; then every acknowledged write is there."""
     with Cluster(version, tmp_path / "cluster", size=3) as cluster:
         cluster.start_all()
@@ -124,7 +124,7 @@ def test_raised_commit_under_load(version: str, tmp_path: Path) -> None:
         assert acknowledged <= set(listed)
 
 
-def test_torn_tail_is_what_etcd_repairs(version: str, tmp_path: Path) -> None:
+def test_etcd_repairs_a_tail_that_the_reader_calls_torn(version: str, tmp_path: Path) -> None:
     """etcd starts on a cut frame and has what we say is left; the raised commit works on it too.
 
     From 3.7 on it starts from the WAL's newest snapshot record alone, and wants the database that goes with it.
@@ -166,7 +166,7 @@ def entry_offsets(data: bytes) -> list[int]:
 
 
 @pytest.mark.parametrize("where", [0.3, 1.0])
-def test_damage_is_where_etcd_dies(version: str, tmp_path: Path, where: float) -> None:
+def test_etcd_fails_to_start_on_a_wal_that_the_reader_calls_damaged(version: str, tmp_path: Path, where: float) -> None:
     _, source = recorded(version, tmp_path)
     (segment,) = (source / "member/wal").glob("*.wal")
     data = bytearray(segment.read_bytes())
@@ -177,7 +177,7 @@ def test_damage_is_where_etcd_dies(version: str, tmp_path: Path, where: float) -
     assert start_on(version, source) is None
 
 
-def test_damaged_length_is_where_etcd_dies_or_forgets(version: str, tmp_path: Path) -> None:
+def test_a_damaged_record_length_makes_etcd_fail_or_drop_entries(version: str, tmp_path: Path) -> None:
     """Why the reader is stricter: 3.5 and 3.6 take this for a torn tail, cut half of the log off, and serve."""
     whole, source = recorded(version, tmp_path)
     (segment,) = (source / "member/wal").glob("*.wal")
@@ -229,7 +229,7 @@ def recorded(version: str, tmp_path: Path) -> tuple[Log, Path]:
     return directory.log(), tmp_path / "source"
 
 
-def test_database_of_a_running_etcd(version: str, tmp_path: Path) -> None:
+def test_a_live_database_is_read_correctly_or_marked_unstable(version: str, tmp_path: Path) -> None:
     """Read in place while etcd writes: the facts are those of etcd, or said to be unsteady."""
     with Cluster(version, tmp_path) as cluster:
         cluster.start_all()
@@ -248,7 +248,7 @@ def test_database_of_a_running_etcd(version: str, tmp_path: Path) -> None:
         assert facts.consistent_index == status.raft_index
 
 
-def test_snapshot_of_some_size(version: str, tmp_path: Path) -> None:
+def test_the_status_of_a_large_snapshot_matches_etcds(version: str, tmp_path: Path) -> None:
     """Branch pages, overflow pages, deletions and a compaction: the hash is etcd's."""
     with Cluster(version, tmp_path) as cluster:
         cluster.start_all()
@@ -290,7 +290,7 @@ def test_a_downgrade_that_is_enabled_is_read(version: str, tmp_path: Path) -> No
             assert db.downgrade == expected
 
 
-def test_the_reset_of_a_member_that_was_emptied_and_never_had_a_leader(version: str, tmp_path: Path) -> None:
+def test_a_manual_reset_of_a_wiped_member_in_term_1_is_detected(version: str, tmp_path: Path) -> None:
     """Its removals are of term 1, as the entries are with which a cluster begins."""
     with Cluster(version, tmp_path / "cluster", size=3, flags=("--election-timeout=50000",)) as cluster:
         emptied = cluster.nodes[0]

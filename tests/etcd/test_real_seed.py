@@ -32,7 +32,9 @@ def hashes(cluster: Cluster, nodes: list[Node], revision: int) -> set[int]:
 
 
 @pytest.mark.parametrize(("version", "snap"), WORLDS)
-def test_every_member_at_hand_has_all_and_the_dead_are_gone(version: str, snap: bool, tmp_path: Path) -> None:
+def test_reseeded_members_have_every_write_and_dead_members_are_removed(
+    version: str, snap: bool, tmp_path: Path
+) -> None:
     """Five, of which two are dead and two have lost their disks; then one of the dead comes back, and is refused."""
     flags = ("--heartbeat-interval=50", "--election-timeout=500", *(("--snapshot-count=20",) if snap else ()))
     with Cluster(version, tmp_path, size=5, flags=flags) as cluster:

@@ -18,7 +18,7 @@ from tests.etcd import cases
 pytestmark = pytest.mark.parametrize("version", cases.VERSIONS)
 
 
-def test_single_log_agrees_with_endpoint_status(version: str) -> None:
+def test_a_single_members_wal_agrees_with_endpoint_status(version: str) -> None:
     log = cases.directories(version, "single")["n1"].log()
     (status,) = etcdctl.parse_endpoint_status(cases.text(version, "endpoint-status.json"))
     assert status.version == version
@@ -46,7 +46,7 @@ def test_single_membership_agrees_with_member_list(version: str) -> None:
     assert log.configuration.voters == {member.id for member in listed.members}
 
 
-def test_single_without_its_snapshots_gives_the_same_membership(version: str) -> None:
+def test_a_wal_read_without_snap_files_gives_the_same_membership(version: str) -> None:
     directory = cases.directories(version, "single")["n1"]
     with_snap = directory.log()
     directory.snap = {}
@@ -57,7 +57,7 @@ def test_single_without_its_snapshots_gives_the_same_membership(version: str) ->
     assert without.configuration == with_snap.configuration
 
 
-def test_damaged_snap_makes_it_fall_back(version: str) -> None:
+def test_a_damaged_snap_file_is_skipped(version: str) -> None:
     directory = cases.directories(version, "single")["n1"]
     expected = directory.log()
     newest = expected.snap_name
@@ -68,7 +68,7 @@ def test_damaged_snap_makes_it_fall_back(version: str) -> None:
     assert [name for name, _ in log.unusable_snaps] == [newest]
 
 
-def test_three_configuration_agrees_with_member_list(version: str) -> None:
+def test_the_membership_in_three_wals_agrees_with_member_list(version: str) -> None:
     listed = etcdctl.parse_member_list(cases.text(version, "member-list-added.json")).members
     before = etcdctl.parse_member_list(cases.text(version, "member-list-three.json")).members
     gone = {member.id for member in before} - {member.id for member in listed}
@@ -105,7 +105,7 @@ def test_another_clusters_log_is_a_fork(version: str) -> None:
     assert "cluster ids" in fork.reason
 
 
-def test_three_killed_under_load_commit_lags_behind(version: str) -> None:
+def test_the_commit_index_lags_after_a_kill_under_load(version: str) -> None:
     logs = [cases.directories(version, "three")[name].log() for name in ("n1", "n2")]
     best = max(logs, key=lambda log: log.last)
     assert best.commit < best.last.index
@@ -118,7 +118,7 @@ def test_three_killed_under_load_commit_lags_behind(version: str) -> None:
     assert len(append.data) in (32, 40)
 
 
-def test_three_every_acknowledged_write_is_in_the_best_log(version: str) -> None:
+def test_every_acknowledged_write_is_in_the_latest_of_three_wals(version: str) -> None:
     acknowledged = json.loads(cases.text(version, "three-acknowledged.json"))
     directories = cases.directories(version, "three")
     best = max(("n1", "n2"), key=lambda name: directories[name].log().last)
@@ -129,7 +129,7 @@ def test_three_every_acknowledged_write_is_in_the_best_log(version: str) -> None
 
 
 @pytest.mark.sampled(first=3)
-def test_raised_commit_is_read_back(version: str) -> None:
+def test_an_advanced_commit_index_is_read_back(version: str) -> None:
     for directory in cases.directories(version, "three").values():
         log = directory.log()
         append = raise_commit(log)
@@ -147,7 +147,7 @@ def test_raised_commit_is_read_back(version: str) -> None:
         assert raise_commit(raised) is None
 
 
-def test_truncated_anywhere_it_is_torn_or_whole(version: str) -> None:
+def test_a_wal_truncated_anywhere_reads_as_torn_or_intact(version: str) -> None:
     directory = cases.directories(version, "single")["n1"]
     (name,) = directory.wal
     directory.snap = {}

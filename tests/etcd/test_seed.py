@@ -33,7 +33,7 @@ TERM = 1_000_000_003
 GONE = 0x8E9E05C52164694D
 
 
-def test_the_bytes_that_etcd_was_given() -> None:
+def test_encoded_records_match_bytes_that_real_etcd_accepted() -> None:
     """Tried on 3.3.25, 3.4.23, 3.5.16 and 3.5.30."""
     assert removal(GONE).hex() == "0800100118cdd2918bd2b881cf8e01"
     assert removal_entry(TERM, 1318, GONE).hex() == "0801108394ebdc0318a60a220f0800100118cdd2918bd2b881cf8e01"
@@ -45,7 +45,7 @@ def test_the_bytes_that_etcd_was_given() -> None:
     assert metadata(5, 300).hex() == "080510ac02"
 
 
-def test_another_members_log_with_the_dead_removed() -> None:
+def test_a_seeded_wal_has_the_new_member_id_and_removes_dead_members() -> None:
     writer = cluster(5).entries(4, 6, 40)
     writer.state(4, 3, 38)
     before = read_log(writer.done())
@@ -59,7 +59,7 @@ def test_another_members_log_with_the_dead_removed() -> None:
     assert compare_logs(before, after).differ_from is None
 
 
-def test_nobody_is_dead() -> None:
+def test_without_dead_members_seeding_only_sets_a_new_term_and_commits_all() -> None:
     """Only a new term, in which nobody has voted, and all of the log decided."""
     writer = cluster(3).entries(4, 4, 9)
     before = read_log(writer.done())
@@ -68,7 +68,7 @@ def test_nobody_is_dead() -> None:
     assert after.hard_state == HardState(TERM, 0, 9)
 
 
-def test_a_change_at_the_tail_is_decided_with_it() -> None:
+def test_seeding_commits_a_membership_change_at_the_tail() -> None:
     writer = cluster(3).entries(4, 4, 9)
     writer.change(4, 10, add(7, "n7"))
     before = read_log(writer.done())
@@ -77,7 +77,7 @@ def test_a_change_at_the_tail_is_decided_with_it() -> None:
     assert after.configuration.voters == {1, 2, 7}
 
 
-def test_a_torn_tail_ends_it() -> None:
+def test_seeding_drops_a_torn_tail() -> None:
     writer = cluster(3).entries(4, 4, 20)
     whole = writer.done()
     name, data = whole[0]
@@ -90,7 +90,7 @@ def test_a_torn_tail_ends_it() -> None:
     assert after.torn is None
 
 
-def test_what_is_damaged_stays_damaged() -> None:
+def test_seeding_does_not_hide_wal_damage() -> None:
     writer = cluster(3).entries(4, 4, 20)
     log = read_log(writer.done())
     name, data = writer.done()[0]
@@ -101,7 +101,7 @@ def test_what_is_damaged_stays_damaged() -> None:
 
 
 @pytest.mark.parametrize("spoiled", [b"", bytes(HEAD), b"\xff" * HEAD, None, 20], ids=repr)
-def test_a_segment_that_begins_with_something_else_is_refused(spoiled: bytes | int | None) -> None:
+def test_a_segment_without_checksum_and_metadata_records_is_refused(spoiled: bytes | int | None) -> None:
     """Zeros, nonsense, an entry, and what ends within its second record."""
     log = read_log(cluster(3).entries(4, 4, 20).done())
     name, data = cluster(3).entries(4, 4, 20).done()[0]
@@ -110,7 +110,7 @@ def test_a_segment_that_begins_with_something_else_is_refused(spoiled: bytes | i
         segments(log, {name: begin}, {name: len(data)}, Seed.of(log, 2, TERM))
 
 
-def test_the_bytes_that_a_segment_begins_with() -> None:
+def test_a_seeded_segment_keeps_its_first_checksum_and_gets_new_metadata() -> None:
     """Its checksum stays; then the other member's id, and a state that says nothing, after which all is as it was."""
     name, data = cluster(3, node_id=1).entries(4, 4, 5).done()[0]
     log = read_log([(name, data)])
@@ -123,7 +123,7 @@ def test_the_bytes_that_a_segment_begins_with() -> None:
     assert (made.begin, made.begin + made.size) == (40, log.tail.offset)
 
 
-def test_a_segment_without_room_becomes_longer_and_no_longer_than_it_must() -> None:
+def test_a_full_segment_grows_only_as_much_as_needed() -> None:
     name, data = cluster(3, node_id=1).entries(4, 4, 20).done()[0]
     log = read_log([(name, data)])
     seed, used = Seed.of(log, (1 << 64) - 1, TERM, (2, 3)), log.tail.offset
@@ -148,7 +148,7 @@ def test_four_bytes_reach_any_checksum(crc: int, wanted: int) -> None:
     start=st.integers(0, (1 << 32) - 1),
 )
 @settings(max_examples=150, deadline=None)
-def test_whatever_is_in_it_only_the_metadata_and_the_end_differ(
+def test_seeding_changes_only_the_metadata_and_the_tail_of_any_wal(
     entries: list[bytes], cuts: set[int], removed: set[int], node: int, start: int
 ) -> None:
     """Over any number of segments, also where the first one's checksum goes on from one that is no more."""
@@ -179,7 +179,7 @@ def recorded() -> Iterator[tuple[str, list[tuple[str, bytes]], Log, dict[str, by
                 yield version, sorted(directory.wal.items()), directory.log(), directory.snap
 
 
-def test_on_its_own_member_a_real_log_keeps_every_byte() -> None:
+def test_seeding_a_real_wal_for_its_own_member_keeps_every_byte() -> None:
     """What a real etcd has written comes out as it was, but for what is behind its end: the writer is judged by etcd's."""
     seen = 0
     for _, parts, log, _ in recorded():
@@ -206,7 +206,7 @@ def test_a_real_log_of_another_member_reads_back() -> None:
         assert after.configuration_at_end.voters == log.configuration_at_end.voters
 
 
-def test_a_segment_may_end_with_its_member() -> None:
+def test_a_segment_may_end_right_after_its_metadata() -> None:
     whole = frame_record(CRC, None, 5) + frame_record(METADATA, b"me", 7)
     assert seed._record("0.wal", whole, 16, METADATA) == ((b"me", 7), len(whole))
     with pytest.raises(FormatError, match="does not begin with its checksum and its member"):
@@ -232,12 +232,12 @@ REVOKE, ALARMS = b"\x4a\x02\x08\x07", b"\x52\x00"
         ((), 2, 2),
     ],
 )
-def test_leases_that_ended_in_a_copy(payloads: tuple[bytes, ...], entries: int, ended: int) -> None:
+def test_lease_revocations_in_a_booted_copy_are_counted(payloads: tuple[bytes, ...], entries: int, ended: int) -> None:
     assert seed.leases_ended(written(*payloads) + bytes(64), entries) == ended
     assert seed.leases_ended(written(*payloads).rstrip(b"\0"), entries) >= ended
 
 
-def test_what_is_cut_off_or_no_record_may_be_the_end_of_a_lease() -> None:
+def test_a_truncated_or_invalid_record_counts_as_a_possible_lease_revocation() -> None:
     whole = written(b"", REVOKE, b"").rstrip(b"\0")
     assert seed.leases_ended(whole, 3) == 1
     assert all(seed.leases_ended(whole[:length], 3) >= 2 for length in range(len(whole)))
@@ -245,5 +245,5 @@ def test_what_is_cut_off_or_no_record_may_be_the_end_of_a_lease() -> None:
         assert seed.leases_ended(written(b"") + odd, 2) == 1
 
 
-def test_a_piece_is_filled_to_the_end_of_what_stands_behind() -> None:
+def test_the_filled_size_of_a_segment_includes_the_appended_records() -> None:
     assert seed.Piece("0.wal", 7, 100, 1000, b"head", b"behind").filled == 110

@@ -40,40 +40,40 @@ WHOLE = (member(1), member(2), member(3))
 
 
 class TestDifferences:
-    def test_none_where_both_agree(self) -> None:
+    def test_a_wal_and_database_with_the_same_members_have_no_differences(self) -> None:
         assert differences(log(1, [(2, 20)]), db(*WHOLE)) == Differences()
 
-    def test_a_removed_member_is_a_ghost(self) -> None:
+    def test_a_removed_member_still_in_the_database_is_a_ghost(self) -> None:
         found = log(1, [(2, 20)], voters=(1,), removed=(2, 3), removed_at={2: 18, 3: 19})
         assert [m.id for m in differences(found, db(*WHOLE)).ghosts] == [2, 3]
 
-    def test_whoever_is_known_to_be_removed_is_one_by_a_part_of_a_log_too(self) -> None:
+    def test_a_partial_wal_reports_only_known_removals_as_ghosts(self) -> None:
         """Of others nothing is said then: it has not heard of all."""
         found = replace(log(1, [(2, 20)], voters=(1, 3), removed=(2,), removed_at={2: 18}), complete=False)
         assert [m.id for m in differences(found, db(*WHOLE, member(9))).ghosts] == [2]
 
-    def test_a_change_that_is_not_applied_yet_hides_nothing_of_before(self) -> None:
+    def test_an_unapplied_change_does_not_hide_an_earlier_ghost(self) -> None:
         above = [ConfChange(20, 2, "remove", 3)]
         found = log(1, [(2, 20)], commit=19, above=above, voters_at_end=(1, 2))
         assert [m.id for m in differences(found, db(*WHOLE, member(9), applied=19)).ghosts] == [9]
 
-    def test_it_is_none_before_the_database_has_applied_the_removal(self) -> None:
+    def test_a_member_is_no_ghost_until_its_removal_is_applied(self) -> None:
         found = log(1, [(2, 20)], voters=(1,), removed=(2, 3), removed_at={2: 18, 3: 19})
         assert differences(found, db(*WHOLE, applied=17)) == Differences()
 
-    def test_of_whom_the_log_has_never_heard_is_a_ghost_unless_the_database_is_further(self) -> None:
+    def test_a_member_unknown_to_the_wal_is_a_ghost_unless_the_database_is_ahead(self) -> None:
         stranger = (*WHOLE, member(9))
         assert [m.id for m in differences(log(1, [(2, 20)]), db(*stranger)).ghosts] == [9]
         assert not differences(log(1, [(2, 20)]), db(*stranger, applied=21)).ghosts
 
-    def test_a_voter_that_stands_there_as_a_learner(self) -> None:
+    def test_a_voter_stored_as_a_learner_is_a_stale_learner(self) -> None:
         stored = db(member(1), member(2, learner=True), member(3))
         promoted = log(1, [(2, 20)], changes=[VoterChange(15, 2, joined=True)])
         assert [m.id for m in differences(promoted, stored).stale_learners] == [2]
         learner = log(1, [(2, 20)], voters=(1, 3), learners=(2,))
         assert differences(learner, stored) == Differences()
 
-    def test_a_promotion_that_is_not_applied_yet_is_not_stale_but_where_it_is_never_written(self) -> None:
+    def test_an_unapplied_promotion_is_stale_only_on_versions_that_never_store_it(self) -> None:
         stored = db(member(1), member(2, learner=True), member(3), applied=14)
         promoted = log(1, [(2, 20)], changes=[VoterChange(15, 2, joined=True)])
         assert not differences(promoted, stored).stale_learners
@@ -87,11 +87,11 @@ class TestDifferences:
         assert [m.id for m in differences(found, stored).stale_learners] == [2]
         assert not differences(found, replace(stored, consistent_index=19)).stale_learners
 
-    def test_a_member_that_is_not_there_is_missing_unless_it_was_removed_since(self) -> None:
+    def test_a_member_absent_from_the_database_is_missing_unless_removed(self) -> None:
         assert [m.id for m in differences(log(1, [(2, 20)]), db(member(1), member(2))).missing] == [3]
         assert not differences(log(1, [(2, 20)]), db(member(1), member(2), removed=frozenset({3}))).missing
 
-    def test_another_peer_url(self) -> None:
+    def test_an_outdated_peer_url_in_the_database_is_reported(self) -> None:
         old = replace(member(3), peer_urls=("https://10.9.9.9:2380",))
         assert [m.peer_urls for m in differences(log(1, [(2, 20)]), db(*WHOLE[:2], old)).moved] == [member(3).peer_urls]
         assert not differences(log(1, [(2, 20)]), db(*WHOLE[:2], old, applied=25)).moved  # it may have moved since
@@ -99,7 +99,7 @@ class TestDifferences:
         assert differences(changed, db(*WHOLE[:2], old, applied=12)).moved, "though more is decided than it has applied"
         assert not differences(changed, db(*WHOLE[:2], old, applied=11)).moved, "it has not come there yet"
 
-    def test_one_that_was_promoted_is_told_by_its_name(self) -> None:
+    def test_a_stale_learner_gets_its_name_from_the_wal(self) -> None:
         nameless = replace(member(3, learner=True), name="")
         assert [m.name for m in differences(log(1, [(2, 20)]), db(*WHOLE[:2], nameless)).stale_learners] == ["etcd3"]
 
@@ -110,7 +110,9 @@ class TestDifferences:
         ("applied", "voters"),
         [(9, None), (10, THREE), (16, THREE), (17, None), (18, None), (19, (1, 2)), (20, (1, 2))],
     )
-    def test_who_the_members_are_once_so_much_is_applied(self, applied: int, voters: tuple[int, ...] | None) -> None:
+    def test_the_membership_is_computed_at_the_applied_index(
+        self, applied: int, voters: tuple[int, ...] | None
+    ) -> None:
         """One had joined by 10, which was decided; above the commit, 16, one is added and another removed, one in vain."""
         above = [
             ConfChange(17, 2, "add", 4),
@@ -122,17 +124,17 @@ class TestDifferences:
         there = stores._applied(found, db(*WHOLE, applied=applied))
         assert (there and there.voters) == (None if voters is None else frozenset(voters))
 
-    def test_what_is_decided_last_is_known_where_all_of_it_is_applied(self) -> None:
+    def test_the_committed_membership_is_known_once_its_last_change_is_applied(self) -> None:
         found = log(1, [(2, 20)], commit=15, changes=(VoterChange(15, 3, joined=True),))
         assert [stores._applied(found, db(applied=at)) is None for at in (14, 15)] == [True, False]
         assert stores._applied(log(1, []), db(applied=0)) is not None
 
-    def test_a_database_without_members_says_nothing(self) -> None:
+    def test_a_database_without_members_has_no_differences(self) -> None:
         assert differences(log(1, [(2, 20)]), db()) == Differences()
 
 
 @pytest.mark.parametrize("version", [each for each in cases.VERSIONS if each >= "3.5"])
-def test_recorded_etcds_agree_with_themselves(version: str) -> None:
+def test_recorded_wals_and_databases_have_no_membership_differences(version: str) -> None:
     """Snapshots, a removal, a learner, a snapshot that was received: nothing is wrong with them."""
     for directory in cases.directories(version, "three").values():
         facts = bbolt.read_facts(snapshot.reader(directory.db))
@@ -170,14 +172,14 @@ def test_the_newest_snapshot_record_is_a_base_and_the_database_has_the_names() -
 
 
 @pytest.mark.parametrize("version", ["", "3.6.0"])
-def test_an_etcd_before_3_7_does_not_start_so(version: str) -> None:
+def test_a_wal_without_its_snap_file_is_refused_before_etcd_3_7(version: str) -> None:
     with pytest.raises(FormatError, match=r"before 3\.7"):
         named(without_snap(), replace(db(*WHOLE), storage_version=version))
     with pytest.raises(FormatError, match=r"before 3\.7"):
         named(without_snap(), None)
 
 
-def test_a_record_is_a_base_where_no_entry_is_missing_behind_it() -> None:
+def test_a_snapshot_record_is_a_base_only_if_no_later_entry_is_missing() -> None:
     assert without_snap(record=10).snapshot.index == 10
     with pytest.raises(FormatError, match="no usable snapshot"):
         without_snap(record=9)
@@ -260,7 +262,7 @@ def test_one_promotion_of_3_5_16_is_set_right_by_3_6_itself(tmp_path: Path) -> N
 
 @pytest.mark.slow
 @pytest.mark.lab
-def test_a_peer_url_that_3_5_16_changed_is_another_on_3_6_until_it_is_given_again(tmp_path: Path) -> None:
+def test_a_peer_url_changed_on_3_5_16_reverts_on_3_6_until_it_is_set_again(tmp_path: Path) -> None:
     with Cluster("3.5.16", tmp_path, size=1) as cluster:
         cluster.start(cluster.nodes[0], "--snapshot-count=10")
         cluster.wait()
@@ -280,7 +282,7 @@ def test_a_peer_url_that_3_5_16_changed_is_another_on_3_6_until_it_is_given_agai
 
 @pytest.mark.slow
 @pytest.mark.lab
-def test_what_3_5_published_stops_3_7_until_3_6_has_taken_a_snapshot(tmp_path: Path) -> None:
+def test_v2_requests_from_3_5_stop_3_7_until_3_6_has_taken_a_snapshot(tmp_path: Path) -> None:
     """Names and versions went through the v2 store, which 3.7 does not know; it reads all that is behind the snapshot."""
     old, new = binaries.BUILT
     with Cluster("3.5.30", tmp_path, size=1) as cluster:

@@ -40,7 +40,7 @@ EXPECTED = (
 )
 
 
-def test_changes_of_voters_only_and_only_those_that_took_effect() -> None:
+def test_only_effective_voter_changes_are_listed() -> None:
     found = read_log(busy().state(2, 1, 20).done())
     assert found.voter_changes == EXPECTED
     assert found.voters_before == frozenset({1, 2, 4})
@@ -49,7 +49,7 @@ def test_changes_of_voters_only_and_only_those_that_took_effect() -> None:
 
 
 @pytest.mark.parametrize("index", range(4, 21))
-def test_a_snapshot_at_any_place_hides_nothing_that_was_read(index: int) -> None:
+def test_a_snapshot_at_any_index_hides_no_voter_change_in_the_wal(index: int) -> None:
     roster = Roster()
     whole = read_log(busy().state(2, 1, 20).done())
     members = [(n, "", False) for n in sorted(whole.voters_at(index))]
@@ -65,7 +65,7 @@ def test_a_snapshot_at_any_place_hides_nothing_that_was_read(index: int) -> None
     assert found.removed_at == {3: 7, 5: 9, 2: 10 if index < 10 else min(index, 11)}
 
 
-def test_behind_a_snapshot_of_a_leader_nothing_is_known() -> None:
+def test_voter_changes_before_a_leaders_snapshot_are_unknown() -> None:
     writer = cluster(3).entries(2, 4, 9).state(2, 1, 9).snapshot(3, 100).state(3, 0, 100)
     found = read_log(writer.done(), [snap(3, 100)])
     assert (found.changes_known_from, found.voter_changes, found.voters_before) == (101, (), None)
@@ -111,11 +111,13 @@ def test_behind_a_snapshot_of_a_leader_nothing_is_known() -> None:
         pytest.param([change(3, "add", 3, term=1)], {1, 2, 3}, [], id="the first members"),
     ],
 )
-def test_the_snapshot_tells_the_end(changes: list[Change], voters: set[int], expected: list[VoterChange]) -> None:
+def test_earlier_voter_changes_are_derived_from_the_snapshots_voters(
+    changes: list[Change], voters: set[int], expected: list[VoterChange]
+) -> None:
     assert changes_behind(voters, changes) == tuple(expected)
 
 
-def test_voters_at_goes_both_ways() -> None:
+def test_voters_are_computed_before_and_after_the_commit_index() -> None:
     writer = cluster(3).change(2, 4, add(4)).change(2, 5, conf_change(1, 3)).change(2, 6, conf_change(1, 2))
     found: Log = read_log(writer.state(2, 1, 5).done())
     assert [sorted(found.voters_at(at)) for at in (3, 4, 5, 6)] == [[1, 2, 3], [1, 2, 3, 4], [1, 2, 4], [1, 4]]
@@ -162,12 +164,12 @@ def test_many_changes_take_no_quadratic_time() -> None:
     assert lines(4000) < 10 * lines(500)
 
 
-def test_who_has_got_another_address_has_joined_before() -> None:
+def test_a_peer_url_update_shows_that_the_member_had_joined() -> None:
     told = [change(5, "add", 4), change(6, "update", 4), change(7, "remove", 4)]
     assert changes_behind({1, 2, 3}, told) == (VoterChange(5, 4, joined=True), VoterChange(7, 4, joined=False))
 
 
-def test_a_peer_url_of_a_member_that_the_snapshot_has_is_taken() -> None:
+def test_adding_a_peer_url_already_in_the_snapshot_is_rejected() -> None:
     known = Member(1, "n1", ("http://1:2380",))
     roster = Roster(members={1: known}, voters={1})
     asked = ConfChange(5, 2, "add", 9, Member(9, "", ("http://1:2380",)))
@@ -175,7 +177,7 @@ def test_a_peer_url_of_a_member_that_the_snapshot_has_is_taken() -> None:
     assert isinstance(told, ConfChange) and told.rejected == "a peer URL is taken"
 
 
-def test_one_that_is_added_to_vote_and_calls_itself_a_learner_does_both() -> None:
+def test_a_voter_added_with_the_learner_flag_votes_and_is_listed_as_a_learner() -> None:
     """As etcd keeps it: raft goes by the kind of the change, and the list of members by what stands in it."""
     roster = Roster()
     roster.apply(ConfChange(5, 2, "add", 9, Member(9, "", ("http://9:2380",), learner=True)))

@@ -34,7 +34,7 @@ def zero(data: bytes, start: int, end: int) -> bytes:
 # -- what is read
 
 
-def test_new_cluster() -> None:
+def test_a_new_clusters_wal_gives_its_ids_and_last_position() -> None:
     log = read_log(cluster().entries(2, 4, 6).state(2, 1, 5).done())
     assert (log.node_id, log.cluster_id) == (1, 9)
     assert log.last == Position(2, 6)
@@ -49,7 +49,7 @@ def test_new_cluster() -> None:
     assert log.digest_at(7) is None
 
 
-def test_an_entry_is_known_from_the_first_to_the_last_that_was_read() -> None:
+def test_term_and_digest_are_known_only_for_entries_that_were_read() -> None:
     read = read_log(WalWriter().open().snapshot(2, 40).entries(2, 41, 45).state(2, 1, 45).done(), [snap(2, 40)]).entries
     assert [read.term_at(index) for index in (40, 41, 45, 46)] == [None, 2, 2, None]
     assert [read.digest_at(index) is None for index in (40, 41, 45, 46)] == [True, False, False, True]
@@ -91,7 +91,7 @@ def test_a_term_that_is_rewritten_from_its_first_entry_on_is_gone() -> None:
     ("base", "first", "grafted"),
     [((2, 40), put("k"), 41), ((2, 1), put("k"), 2), ((2, 40), b"", 0), ((3, 40), put("k"), 0), (None, put("k"), 0)],
 )
-def test_a_later_term_behind_a_snapshot_begins_with_its_leaders_entry(
+def test_a_new_term_without_its_leaders_first_entry_is_flagged_as_grafted(
     base: tuple[int, int] | None, first: bytes, grafted: int
 ) -> None:
     """Where it does not, the entries are of another history than the snapshot. Before a first one there is none."""
@@ -102,20 +102,20 @@ def test_a_later_term_behind_a_snapshot_begins_with_its_leaders_entry(
     assert read_log(writer.done(), [snap(*base)] if base else []).grafted == grafted
 
 
-def test_a_change_of_membership_that_says_nothing_changes_nothing() -> None:
+def test_an_empty_membership_change_has_no_effect() -> None:
     log = read_log(cluster().change(2, 4, b"").state(2, 1, 4).done())
     assert log.configuration.voters == {1, 2, 3}
     assert log.last == Position(2, 4)
 
 
-def test_a_log_of_nothing_has_lost_what_was_decided() -> None:
+def test_an_empty_wal_with_a_commit_index_is_damaged() -> None:
     with pytest.raises(FormatError, match="commit is 5, but the log ends at 0"):
         read_log(WalWriter().open().state(1, 0, 5).done())
     empty = read_log(WalWriter().open().snapshot(2, 40).state(2, 1, 40).done(), [snap(2, 40)])
     assert (empty.entries.first, len(empty.entries), empty.last) == (0, 0, Position(2, 40))
 
 
-def test_not_one_entry_may_be_missing_behind_a_snapshot() -> None:
+def test_a_gap_of_one_entry_after_a_snapshot_is_refused() -> None:
     for first in (16, 17):
         writer = cluster().open(11).snapshot(2, 15).entries(2, first, 20).state(2, 1, 20)
         if first == 16:
@@ -125,7 +125,7 @@ def test_not_one_entry_may_be_missing_behind_a_snapshot() -> None:
                 read_log(writer.done()[1:], [snap(2, 15)])
 
 
-def test_of_a_part_of_a_log_the_last_decided_record_tells_who_votes() -> None:
+def test_a_partial_wal_takes_voters_from_the_last_committed_snapshot_record() -> None:
     writer = cluster().open(11).snapshot(2, 15, voters=(1, 2)).snapshot(2, 30, voters=(7,)).entries(2, 16, 20)
     assert read_log(writer.state(2, 1, 20).done()[1:], partial=True).configuration.voters == {1, 2}
 
@@ -137,7 +137,7 @@ def test_truncation_takes_conf_changes_back() -> None:
     assert log.conf_changes_above_commit == ()
 
 
-def test_segments_continue() -> None:
+def test_entries_continue_across_segments() -> None:
     writer = cluster().entries(2, 4, 10).state(2, 1, 9)
     log = read_log(writer.open(11).state(2, 1, 9).entries(2, 11, 12).state(2, 1, 11).done())
     assert log.last == Position(2, 12)
@@ -151,14 +151,14 @@ def test_segments_may_come_from_a_generator() -> None:
 
 
 @pytest.mark.parametrize("value", [0, 1, 127, 128, 300, 16383, 16384, 70_000, 2_097_151, 2_097_152, 3_000_000])
-def test_payloads_of_every_length(value: int) -> None:
+def test_payloads_of_every_length_are_read(value: int) -> None:
     log = read_log(cluster().entry(2, 4, put("k", "x" * value)).state(2, 1, 4).done())
     assert log.last == Position(2, 4)
     assert log.commit == 4
 
 
 @pytest.mark.parametrize("index", [127, 128, 16383, 16384, 1 << 21, 1 << 28, 1 << 35, 1 << 56, (1 << 63) - 2])
-def test_indexes_and_terms_of_every_length(index: int) -> None:
+def test_indexes_and_terms_of_every_length_are_read(index: int) -> None:
     writer = WalWriter().open().snapshot(index, index).entry(index, index + 1, b"").state(index, 1, index + 1)
     log = read_log(writer.done(), [snap(index, index)])
     assert log.last == Position(index, index + 1)
@@ -196,7 +196,7 @@ def test_names_are_learnt_from_publications() -> None:
     assert log.configuration.cluster_version == "3.6.0"
 
 
-def test_questions_to_health_and_for_alarms_are_no_writes() -> None:
+def test_health_and_alarm_queries_do_not_count_as_writes() -> None:
     """Health and alarm queries go through the WAL, but a monitored empty cluster must still count as empty."""
     asked = [
         varint_field(1, number) + bytes_field(2, method) for number in (7, 1 << 63) for method in (b"QGET", b"SYNC")
@@ -221,7 +221,7 @@ def test_questions_to_health_and_for_alarms_are_no_writes() -> None:
     ("entries", "last", "asked"),
     [(["put"], 0, 0), (["v2"], 4001, 4001), (["put", "v2", "put", "name"], 4004, 4002), (["name", "put"], 4001, 0)],
 )
-def test_the_last_requests_to_the_v2_store_and_of_clients_to_it(entries: list[str], last: int, asked: int) -> None:
+def test_the_last_v2_request_and_last_v2_client_request_are_tracked(entries: list[str], last: int, asked: int) -> None:
     v2 = varint_field(1, 7) + bytes_field(2, b"PUT") + bytes_field(3, b"/1/x") + bytes_field(4, b"{}")
     known = {"put": put("k"), "v2": v2, "name": v2.replace(b"/1/x", b"/0/members/1/attributes")}
     known["name"] = varint_field(1, 7) + bytes_field(2, b"PUT") + bytes_field(3, b"/0/members/1/attributes")
@@ -244,7 +244,7 @@ def test_the_last_requests_to_the_v2_store_and_of_clients_to_it(entries: list[st
         ((3, 7), 6, 0, False, True),
     ],
 )
-def test_a_newer_etcd_stops_on_what_is_behind_the_snapshot(
+def test_v2_data_that_stops_a_newer_etcd_is_detected(
     version: tuple[int, int], last: int, asked: int, kept: bool, stops: bool
 ) -> None:
     """3.6 on what is a client's, or lies in the snapshot itself; 3.7 on every request."""
@@ -252,7 +252,7 @@ def test_a_newer_etcd_stops_on_what_is_behind_the_snapshot(
     assert replace(log, v2=V2Left(last, asked, kept)).stops(version) is stops
 
 
-def test_configuration_at_commit_and_at_the_end() -> None:
+def test_membership_is_given_at_the_commit_index_and_at_the_last_entry() -> None:
     writer = cluster().change(2, 4, conf_change(1, 3)).change(2, 5, add(4, peerURLs=["http://4:2380"]))
     log = read_log(writer.state(2, 1, 4).done())
     assert log.configuration.voters == {1, 2}
@@ -311,7 +311,7 @@ def test_update_changes_the_peer_url(more: dict[str, bool]) -> None:
 # -- snapshots
 
 
-def test_snapshot_and_the_entries_after_it() -> None:
+def test_a_snapshot_is_combined_with_the_entries_after_it() -> None:
     writer = cluster().entries(2, 4, 20).state(2, 1, 20).snapshot(2, 15).entries(2, 21, 22).state(2, 1, 21)
     log = read_log(writer.done(), [snap(2, 15, [(1, "n1", False), (2, "n2", False)], removed=[3])])
     assert log.snapshot == Position(2, 15)
@@ -359,7 +359,7 @@ def test_of_two_snapshots_the_newer_counts_whatever_their_contents() -> None:
     assert read_log(writer.done(), [old, new]).snapshot == Position(2, 15)
 
 
-def test_the_length_in_a_records_head_counts_where_a_sector_ends_right_behind_it() -> None:
+def test_a_record_length_is_read_if_its_header_ends_at_a_sector_boundary() -> None:
     framed = frame_record(2, bytes(99), 2**31)
     length, start = framed[0], SECTOR - 24
     written = bytes(start) + framed[8:32] + bytes(SECTOR)
@@ -379,7 +379,7 @@ def test_snapshot_of_another_term_is_not_usable() -> None:
     assert log.unusable_snaps
 
 
-def test_needed_snapshot_is_missing() -> None:
+def test_a_missing_required_snap_file_is_named() -> None:
     segments = cluster().entries(2, 4, 10).open(11).entries(2, 11, 20).state(2, 1, 20).snapshot(2, 15).done()
     with pytest.raises(FormatError, match="the entries start at 11"):
         read_log(segments[1:])
@@ -416,7 +416,7 @@ def test_load_log_falls_back_to_an_older_snapshot() -> None:
 
 
 @pytest.mark.parametrize("names", [("0000000000000002-0000000000000008.snap", "another.snap"), ("another.snap",)])
-def test_who_answers_with_other_snapshots_than_were_asked_for_is_not_asked_for_ever(names: tuple[str, ...]) -> None:
+def test_snapshot_fallback_ends_if_the_wrong_files_keep_arriving(names: tuple[str, ...]) -> None:
     """As often as there are snapshots to be had, and no more."""
     segments = cluster().open(11).entries(2, 11, 20).state(2, 1, 20).done()[1:]
     asked = iter((*names, names[-1]))
@@ -432,12 +432,12 @@ def test_who_answers_with_other_snapshots_than_were_asked_for_is_not_asked_for_e
 # -- which files
 
 
-def test_needed_files_without_snapshot() -> None:
+def test_without_a_snapshot_every_segment_is_needed() -> None:
     needed = needed_files({SECOND: 10, FIRST: 5, "0.tmp": 64, "x.wal.broken": 1}, {"db": 99})
     assert (needed.segments, needed.snap, needed.size) == ((FIRST, SECOND), None, 15)
 
 
-def test_needed_files_with_snapshot() -> None:
+def test_with_a_snapshot_earlier_segments_are_not_needed() -> None:
     newest, older = "0000000000000003-000000000000000c.snap", "0000000000000002-0000000000000009.snap"
     wal_sizes = {FIRST: 5, SECOND: 10}
     snaps = {older: 1, newest: 2, "0000000000000010.snap.db": 7, newest + ".broken": 9}
@@ -457,7 +457,7 @@ def test_needed_files_with_snapshot() -> None:
         ([FIRST, "0000000000000002-0000000000000014.wal"], "is missing"),
     ],
 )
-def test_needed_files_refuses(names: list[str], message: str) -> None:
+def test_an_invalid_set_of_segments_is_refused(names: list[str], message: str) -> None:
     with pytest.raises(FormatError, match=message):
         needed_files(dict.fromkeys(names, 1), {})
 
@@ -497,7 +497,7 @@ def test_zeroed_sector_of_the_last_record_is_torn() -> None:
     assert log.last == Position(2, 10)
 
 
-def test_raised_commit_of_a_torn_log_reads_clean() -> None:
+def test_advancing_the_commit_index_of_a_torn_wal_leaves_it_intact() -> None:
     writer = cluster().entries(2, 4, 10).state(2, 1, 9).entry(2, 11, put("big", "z" * 3000))
     data = writer.done()[0][1]
     start = (writer.offsets[-1] // SECTOR + 2) * SECTOR
@@ -509,7 +509,7 @@ def test_raised_commit_of_a_torn_log_reads_clean() -> None:
     assert log.commit == 10
 
 
-def test_remains_behind_the_end_are_torn() -> None:
+def test_stray_bytes_after_the_last_record_are_a_torn_tail() -> None:
     """The frame itself is in the sector that was lost: etcd sees the end of the log there."""
     writer = cluster().entries(2, 4, 10).state(2, 1, 9)
     while len(writer.segments[0][1]) % SECTOR != 0:
@@ -558,7 +558,7 @@ def test_zero_sector_before_later_flushes_is_no_torn_tail() -> None:
         read_log([(FIRST, flip(writer.done()[0][1], offset + 40))])
 
 
-def test_a_later_flush_is_seen_from_its_first_record_on() -> None:
+def test_a_later_flush_is_detected_from_its_first_record() -> None:
     """The length of that one ends in a zero byte, so that the frame does not begin with what is first seen behind the end."""
     writer = cluster()
     offset = len(writer.segments[0][1])
@@ -609,7 +609,7 @@ def test_states_without_entries_prove_no_flush() -> None:
 
 
 @pytest.mark.parametrize("harm", ["zeros in a record", "a frame cut off"])
-def test_what_would_be_torn_in_the_last_segment_is_damage_in_an_earlier_one(harm: str) -> None:
+def test_a_torn_record_in_an_earlier_segment_is_damage(harm: str) -> None:
     """What was in an earlier segment had been flushed long before."""
     writer = cluster().entries(2, 4, 10).state(2, 1, 9).entry(2, 11, put("big", "z" * 3000))
     start = (writer.offsets[-1] // SECTOR + 2) * SECTOR
@@ -628,7 +628,7 @@ def test_an_earlier_segment_that_ends_within_a_frame_is_damaged() -> None:
         read_log([(FIRST, first + b"\0\0\0"), (SECOND, second[1])])
 
 
-def test_remains_behind_the_end_of_an_earlier_segment_are_nothing() -> None:
+def test_stray_bytes_at_the_end_of_an_earlier_segment_are_ignored() -> None:
     """etcd reads on in the next segment, whose first record carries the checksum on; so nothing was lost."""
     (_, first), second = cluster().entries(2, 4, 10).open(11).entries(2, 11, 13).state(2, 1, 12).done()
     log = read_log([(FIRST, first + bytes(64) + b"remains" * 9), (SECOND, second[1])])
@@ -660,7 +660,7 @@ def test_segments_of_two_members_do_not_mix() -> None:
         read_log(mixed.done())
 
 
-def test_missing_segment() -> None:
+def test_a_missing_segment_is_a_format_error() -> None:
     segments = cluster().entries(2, 4, 10).open(11).entries(2, 11, 12).open(13).entries(2, 13, 14).done()
     with pytest.raises(FormatError, match="does not follow"):
         read_log([segments[0], segments[2]])
@@ -681,19 +681,19 @@ def test_missing_segment() -> None:
         (lambda w: w.change(2, 4, varint_field(2, 0) + bytes_field(4, b"[" * 100_000)), "not JSON"),
     ],
 )
-def test_contents_that_etcd_never_writes(make: Callable[[WalWriter], WalWriter], message: str) -> None:
+def test_contents_that_etcd_never_writes_are_refused(make: Callable[[WalWriter], WalWriter], message: str) -> None:
     with pytest.raises(FormatError, match=message):
         read_log(make(cluster()).done())
 
 
 @pytest.mark.parametrize("data", [b"", bytes(100), b"\x01", b"\xff" * 64, bytes(range(256)) * 4])
-def test_rubbish(data: bytes) -> None:
+def test_garbage_is_reported_as_a_broken_wal(data: bytes) -> None:
     found = try_read_log([(FIRST, data)])
     assert isinstance(found, Broken)
     assert found.source == FIRST
 
 
-def test_no_segments() -> None:
+def test_a_wal_without_segments_is_a_format_error() -> None:
     with pytest.raises(FormatError, match="no WAL segment"):
         read_log([])
 
@@ -708,7 +708,7 @@ def test_newer_term_than_the_hard_state_takes_the_vote_away() -> None:
     assert append.hard_state == HardState(5, 0, 6)
 
 
-def test_log_without_any_hard_state() -> None:
+def test_the_commit_index_is_advanced_in_a_wal_without_a_hard_state() -> None:
     append = raise_commit(read_log(WalWriter().open().change(1, 1, add(1, "n1")).done()))
     assert append is not None
     assert append.hard_state == HardState(1, 0, 1)
@@ -729,7 +729,7 @@ def test_record_is_aligned_and_continues_the_checksum() -> None:
 # -- comparing
 
 
-def test_undecided_tails_may_differ() -> None:
+def test_uncommitted_tails_may_differ() -> None:
     stale = read_log(cluster().entries(3, 4, 9).state(3, 1, 5).done())
     fresh = read_log(cluster().entries(3, 4, 6).entry(4, 7, put("n")).state(4, 2, 6).done())
     agreement = compare_logs(stale, fresh)
@@ -737,7 +737,7 @@ def test_undecided_tails_may_differ() -> None:
     assert fresh.last > stale.last
 
 
-def test_decided_entries_must_not_differ() -> None:
+def test_differing_committed_entries_are_a_fork() -> None:
     one = read_log(cluster().entries(3, 4, 9).state(3, 1, 9).done())
     other = read_log(cluster().entries(3, 4, 6).entries(4, 7, 9).state(4, 2, 9).done())
     fork = compare_logs(one, other).fork
@@ -745,7 +745,7 @@ def test_decided_entries_must_not_differ() -> None:
     assert fork.index == 7
 
 
-def test_equal_term_and_index_must_be_equal() -> None:
+def test_different_entries_at_the_same_term_and_index_are_a_fork() -> None:
     one = read_log(cluster().entries(3, 4, 9).state(3, 1, 5).done())
     other = read_log(cluster().entries(3, 4, 7).entry(3, 8, put("forged")).state(3, 2, 5).done())
     agreement = compare_logs(one, other)
@@ -754,7 +754,7 @@ def test_equal_term_and_index_must_be_equal() -> None:
     assert agreement.fork.index == 8
 
 
-def test_logs_without_common_entries() -> None:
+def test_wals_without_common_entries_are_no_fork() -> None:
     one = read_log(cluster().entries(3, 4, 9).state(3, 1, 9).done())
     other = read_log(WalWriter().open().snapshot(4, 50).entries(4, 51, 52).state(4, 2, 51).done(), [snap(4, 50)])
     agreement = compare_logs(one, other)
@@ -762,7 +762,7 @@ def test_logs_without_common_entries() -> None:
     assert agreement.fork is None
 
 
-def test_snapshot_against_an_entry_of_another_term() -> None:
+def test_a_snapshot_and_a_committed_entry_of_another_term_are_a_fork() -> None:
     one = read_log(cluster().entries(3, 4, 60).state(3, 1, 60).done())
     other = read_log(WalWriter().open().snapshot(4, 50).entries(4, 51, 52).state(4, 2, 51).done(), [snap(4, 50)])
     assert compare_logs(one, other).fork is not None
@@ -783,7 +783,7 @@ def test_many_snapshot_records_are_refused(monkeypatch: pytest.MonkeyPatch) -> N
         read_log(writer.done())
 
 
-def test_an_index_that_is_none_is_refused() -> None:
+def test_an_out_of_range_index_is_refused() -> None:
     assert read_log(cluster().snapshot(2, wal.MAX_INDEX).done()).last == Position(1, 3)
     with pytest.raises(FormatError, match=f"a snapshot has the index {wal.MAX_INDEX + 1}"):
         read_log(cluster().snapshot(2, wal.MAX_INDEX + 1).done())
@@ -836,7 +836,7 @@ def test_search_for_later_flushes_is_bounded(monkeypatch) -> None:
 @pytest.mark.parametrize("index", [1, 127, 128, 2**40])
 @pytest.mark.parametrize("payload", [None, b"", b"x", b"y" * 300])
 @pytest.mark.parametrize("absent", [False, True])
-def test_an_entry_without_its_type_is_read_as_quickly_and_as_right(
+def test_an_entry_without_a_type_field_is_parsed_on_the_fast_path(
     kind: int, term: int, index: int, payload: bytes | None, absent: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Up to 3.6 every number is written; 3.7 leaves a type of 0 out. Whatever is before and after is none of it."""
@@ -868,7 +868,7 @@ FIELD = st.builds(varint_field, st.integers(1, 5).filter(lambda number: number !
     st.binary(max_size=4),
     st.binary(max_size=4),
 )
-def test_an_entry_is_read_quickly_or_slowly_and_always_as_the_same(
+def test_the_fast_and_slow_entry_parsers_agree(
     numbers: list[bytes], payload: bytes, more: bytes, before: bytes, after: bytes
 ) -> None:
     data = b"".join(numbers) + payload + more
@@ -887,7 +887,7 @@ def test_an_entry_is_read_quickly_or_slowly_and_always_as_the_same(
         (b"\x28\x04\x10\x03\x18\x05\x22\x00", (0, 3, 5)),
     ],
 )
-def test_an_entry_that_says_little_ends_where_it_ends(data: bytes, read: tuple[int, int, int]) -> None:
+def test_an_entry_with_omitted_fields_is_not_read_past_its_end(data: bytes, read: tuple[int, int, int]) -> None:
     for before, after in ((b"", b""), (b"\x10\x08\x10\x08\x10\x08", b""), (b"", b"\x18\x07")):
         found = entries.parse_entry("x", before + data + after, len(before), len(before) + len(data))
         assert found[:3] == read
@@ -895,7 +895,7 @@ def test_an_entry_that_says_little_ends_where_it_ends(data: bytes, read: tuple[i
 
 
 @pytest.mark.parametrize("term", [3072, 3096])
-def test_a_term_whose_second_byte_looks_like_the_next_field_is_read_whole(term: int) -> None:
+def test_a_term_whose_second_byte_resembles_a_field_tag_is_read_correctly(term: int) -> None:
     numbers = [varint_field(1, 0), varint_field(2, term), varint_field(3, 34)]
     data = b"".join(numbers) + bytes_field(4, b"x" * 33)
     assert entries.parse_entry("x", data, 0, len(data)) == (0, term, 34, len(data) - 33, len(data))
@@ -904,7 +904,7 @@ def test_a_term_whose_second_byte_looks_like_the_next_field_is_read_whole(term: 
 @pytest.mark.parametrize(
     "data", ["090010051805", "080011051805", "080010051905", "0800100518052300", "080010051805ff", "088010181805"]
 )
-def test_fields_of_another_kind_are_no_entry(data: str) -> None:
+def test_an_entry_with_wrong_wire_types_is_refused(data: str) -> None:
     """As etcd's own decoder has it."""
     with pytest.raises(FormatError):
         entries.parse_entry("x", bytes.fromhex(data), 0, len(data) // 2)
@@ -936,7 +936,7 @@ HEAD = bytes_field(100, varint_field(1, 7))
         (put("/0/version"), None),
     ],
 )
-def test_what_a_member_or_the_cluster_publishes_is_told_from_what_a_client_writes(
+def test_published_attributes_are_distinguished_from_client_writes(
     data: bytes, found: Attributes | ClusterVersion | None
 ) -> None:
     assert entries.publication(data, 9, 2, source="x", base=0) == found
@@ -947,7 +947,7 @@ def test_attributes_that_etcd_never_publishes_are_refused() -> None:
         entries.publication(asked_v2(b"/0/members/2/attributes", b"[]"), 9, 2, source="x", base=0)
 
 
-def test_a_published_name_is_a_text_whatever_else_is_there() -> None:
+def test_numeric_fields_in_published_attributes_are_ignored() -> None:
     """3.6: ClusterMemberAttrSetRequest {1 id, 2 {1 name, 2 client URL}}; a number in those fields says nothing."""
     names = (
         bytes_field(1, b"n1")
@@ -962,7 +962,7 @@ def test_a_published_name_is_a_text_whatever_else_is_there() -> None:
     assert found == Attributes(9, 2, 7, "n1", ("http://a",))
 
 
-def test_an_id_was_removed_by_the_change_that_removed_it() -> None:
+def test_a_rejected_re_add_does_not_change_a_members_removal_index() -> None:
     """Etcd refuses to add it again; such an entry stands in the log all the same."""
     changes: list[Change] = [
         ConfChange(3, 1, "add", 5, Member(5)),
@@ -976,7 +976,7 @@ def test_an_id_was_removed_by_the_change_that_removed_it() -> None:
     assert removals_behind(roster, changes) == {4: 2, 5: 10}
 
 
-def test_a_snapshot_of_a_later_term_right_before_the_log_takes_its_place() -> None:
+def test_a_snapshot_of_a_later_term_supersedes_older_entries_after_it() -> None:
     """A leader has sent it: entries of an older term behind it were never decided."""
     writer = WalWriter().open().snapshot(1, 5).entries(2, 6, 9).snapshot(3, 5).state(3, 0, 5)
     assert read_log(writer.done(), [snap(3, 5)]).last == Position(3, 5)
@@ -1002,7 +1002,7 @@ PUBLISHED = (
         ([b"", PUBLISHED], 0),
     ],
 )
-def test_the_last_write_is_a_clients_and_not_what_etcd_says_of_itself(payloads: list[bytes], last: int) -> None:
+def test_the_last_write_ignores_etcds_internal_entries(payloads: list[bytes], last: int) -> None:
     writer = WalWriter().open().snapshot(2, 40)
     for index, payload in enumerate(payloads, 41):
         writer.entry(2, index, payload)
@@ -1010,7 +1010,7 @@ def test_the_last_write_is_a_clients_and_not_what_etcd_says_of_itself(payloads: 
 
 
 @pytest.mark.parametrize(("request_id", "forced"), [(0, True), (7, False)])
-def test_a_removal_that_nobody_requested_is_a_forced_one(request_id: int, forced: bool) -> None:
+def test_a_removal_without_a_request_id_counts_as_forced(request_id: int, forced: bool) -> None:
     log = read_log(cluster().change(2, 4, conf_change(1, 3, request=request_id)).done())
     assert [change.forced for change in log.conf_changes_above_commit] == [forced]
 
@@ -1057,7 +1057,7 @@ def test_one_entry_missing_behind_a_good_snapshot_is_a_gap(term: int, damaged: l
         read_log(writer.done(), [snap(term, 10), *damaged])
 
 
-def test_the_record_of_a_restored_cluster_of_one_is_a_base() -> None:
+def test_the_snapshot_record_of_a_restored_single_member_is_a_base() -> None:
     """`snapshot restore` writes an entry for each member, and a snapshot at the last of them."""
     writer = cluster(1).snapshot(1, 1, voters=(1,))
     log = read_log(writer.done(), by_record=True)

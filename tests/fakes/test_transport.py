@@ -10,7 +10,7 @@ ONE, TWO = Host("etcd1", "10.0.0.1"), Host("etcd2", "10.0.0.2")
 LIST = Command("list", "docker ps")
 
 
-def test_answers_by_name_and_in_turn() -> None:
+def test_scripted_responses_are_returned_by_command_name_in_order() -> None:
     transport: Transport = FakeTransport({"etcd1": {"list": [failed(1, "busy"), "a b"], "*": 7}})
     assert [r.exit_code for r in transport.batch(ONE, [LIST, LIST, LIST, Command("other", "x")])] == [1, 0, 0, 7]
     assert transport.batch(ONE, [LIST])[0].text == "a b"
@@ -23,7 +23,7 @@ def test_an_unreachable_host_raises_as_the_real_one_does() -> None:
     assert transport.asked == []
 
 
-def test_a_cut_connection_has_its_effect_all_the_same() -> None:
+def test_a_command_takes_effect_even_if_its_connection_is_cut() -> None:
     done: list[str] = []
     transport = FakeTransport({"etcd1": {"stop": lambda host, command: str(done.append(host.name))}})  # type: ignore[func-returns-value]
     transport.cut("etcd1", "stop")
@@ -33,7 +33,7 @@ def test_a_cut_connection_has_its_effect_all_the_same() -> None:
     assert transport.batch(ONE, [Command("stop", "docker stop etcd")])[0].ok
 
 
-def test_what_was_asked_is_recorded() -> None:
+def test_uploads_and_downloads_are_recorded() -> None:
     transport = FakeTransport({"etcd1": {"put": b"", "get": b"data"}})
     sink = io.BytesIO()
     transport.upload(ONE, Command("put", "cat >x"), io.BytesIO(b"payload"))
@@ -43,6 +43,6 @@ def test_what_was_asked_is_recorded() -> None:
     assert transport.names("etcd1") == ["put", "get"]
 
 
-def test_a_command_that_nobody_scripted_is_named() -> None:
+def test_an_unscripted_command_is_named() -> None:
     with pytest.raises(AssertionError, match="list"):
         FakeTransport({"etcd1": {}}).batch(ONE, [LIST])

@@ -377,7 +377,7 @@ class TestRevisionToReach:
         assert self.judged(SeenRevision(10, "etcd1")) == (True, "revision 10, not behind the 10 that etcd1 had")
         assert self.judged(None) == (True, "revision 10")
 
-    def test_it_is_the_highest_revision_on_any_disk_or_in_any_status(self) -> None:
+    def test_the_best_seen_revision_is_the_highest_on_any_disk_or_in_any_status(self) -> None:
         from fleetrecover.diagnosis.diagnose import diagnose
 
         stopped = node(2, log(2, [(2, 20)]), db=database(9, applied=20), containers=(container("exited"),))

@@ -27,7 +27,7 @@ def size_for(hosts: int) -> tuple[int, int]:
 
 @pytest.mark.sampled(first=0, every=5)
 @pytest.mark.parametrize("name", names())
-def test_every_answer_fits(name: str) -> None:
+def test_every_commands_output_fits_the_screen(name: str) -> None:
     there = scene(name)
     situation = there.situation()
     width, height = size_for(len(situation.survey.nodes))
@@ -43,7 +43,7 @@ def test_every_answer_fits(name: str) -> None:
 
 @pytest.mark.sampled(first=5, every=5)
 @pytest.mark.parametrize("name", names())
-def test_what_is_left_out_is_shown_by_the_command_that_is_named(name: str) -> None:
+def test_hidden_output_is_shown_by_the_suggested_verbose_command(name: str) -> None:
     there = scene(name)
     situation = there.situation()
     size = size_for(len(situation.survey.nodes))

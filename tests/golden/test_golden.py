@@ -39,7 +39,7 @@ def same(kept: str, now: str, name: str) -> None:
 
 @pytest.mark.sampled(first=1)
 @pytest.mark.parametrize("name", names())
-def test_a_scene(name: str) -> None:
+def test_each_scenario_matches_its_golden_text(name: str) -> None:
     scripts: dict[str, list[str]] = {}
     text = scene_text(name, scene(name), scripts)
     kept = read_scripts(SCRIPTS.read_text())
@@ -51,7 +51,7 @@ def test_a_scene(name: str) -> None:
 
 @pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("name", SHOTS)
-def test_a_command_on_a_terminal(name: str) -> None:
+def test_terminal_output_matches_its_golden_text(name: str) -> None:
     text = shot_text(SHOTS[name])
     if name not in PASTED:
         for part in text.split("$ fleetrecover ")[1:]:
@@ -67,7 +67,7 @@ def test_a_command_on_a_terminal(name: str) -> None:
     same((TEXTS / f"{name}.term").read_text(), text, name)
 
 
-def test_every_command_is_on_a_terminal() -> None:
+def test_every_command_has_a_golden_terminal_text_or_is_exempt() -> None:
     typed = {" ".join(shot.words[:count]) for shot in SHOTS.values() for count in (1, 2)}
     commands = {entry.path for entry in all_entries(program()) if not entry.parts}
     assert len(commands) > 25
@@ -76,18 +76,18 @@ def test_every_command_is_on_a_terminal() -> None:
 
 @pytest.mark.sampled(first=1)
 @pytest.mark.parametrize("name", SHOTS)
-def test_without_colours_it_is_the_same(name: str) -> None:
+def test_output_has_the_same_text_with_and_without_colours(name: str) -> None:
     plain, coloured = (seen_on(SHOTS[name], 80, colours=colours) for colours in (False, True))
     assert "\x1b" not in plain[0]
     assert (ESCAPES.sub("", coloured[0]), coloured[1]) == plain
 
 
 @pytest.mark.parametrize("module", MADE)
-def test_the_commands_of_a_module(module: str) -> None:
+def test_each_modules_scripts_match_their_golden_text(module: str) -> None:
     same((TEXTS / f"{module}.sh").read_text(), module_text(module), f"commands/{module}.py")
 
 
-def test_what_is_made_of_answers() -> None:
+def test_parsed_responses_match_their_golden_text() -> None:
     same(ANSWERS.read_text(), answers_text(), "answers")
 
 
@@ -138,7 +138,7 @@ def test_every_golden_text_belongs_to_a_scene() -> None:
         ("one-wiped-of-five", 100, 40),
     ],
 )
-def test_the_answer_fits_on_a_terminal(name: str, width: int, height: int) -> None:
+def test_survey_diagnose_and_verify_fit_on_a_terminal(name: str, width: int, height: int) -> None:
     for command in ("survey", "diagnose", "verify"):
         seen = say(scene(name).situation(), [command], width).text.splitlines()
         assert len(seen) < height, (command, len(seen))

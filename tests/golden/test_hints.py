@@ -73,7 +73,7 @@ def parsed(words: list[str]) -> None:
 
 
 @pytest.mark.long
-def test_every_command_of_ours_that_is_named_can_be_typed() -> None:
+def test_every_suggested_fleetrecover_command_parses() -> None:
     ours = sorted({each for each in named() if each.startswith("fleetrecover ")} - set(NOT_WHOLE))
     assert len(ours) > 25
     for each in ours:
@@ -84,7 +84,7 @@ def test_every_command_of_ours_that_is_named_can_be_typed() -> None:
             pytest.fail(f"`{each}`: {error.format_message()}")
 
 
-def test_every_other_command_is_read_by_a_shell() -> None:
+def test_every_suggested_shell_command_has_valid_syntax() -> None:
     for each in sorted(set(named())):
         done = subprocess.run(["/bin/sh", "-n"], input=each, text=True, capture_output=True, check=False)
         assert done.returncode == 0 or each == "3>FILE", (each, done.stderr)
@@ -222,7 +222,7 @@ def longest(fleet: UndoFleet) -> int:
 @pytest.mark.parametrize(
     ("name", "takes_back"), [*((name, False) for name in FLEETS), *((name, True) for name in RESTORES)]
 )
-def test_whoever_types_what_is_said_has_a_whole_cluster(name: str, takes_back: bool) -> None:
+def test_following_the_hints_ends_in_a_healthy_cluster(name: str, takes_back: bool) -> None:
     fleet = FLEETS[name]()
     known = longest(fleet)
     person = Person(fleet, takes_back)
@@ -236,7 +236,7 @@ def test_whoever_types_what_is_said_has_a_whole_cluster(name: str, takes_back: b
 
 @pytest.mark.sampled(first=3, every=5)
 @pytest.mark.parametrize("seed", SEEDS)
-def test_the_drawn_scenes_are_followed_to_an_end(seed: int) -> None:
+def test_hints_in_generated_scenarios_end_in_recovery_or_escalation(seed: int) -> None:
     """The operator of the worlds goes by the hints alone; a ring, a refused hint and a loss are failures."""
     with exchanged():
         night, failures = judge_world(seed)
@@ -244,7 +244,7 @@ def test_the_drawn_scenes_are_followed_to_an_end(seed: int) -> None:
     assert not failures, failures
 
 
-def test_what_is_typed_on_a_host_says_on_which() -> None:
+def test_a_command_meant_for_a_host_is_printed_with_ssh() -> None:
     """A line that is pasted on the bastion runs there: none of docker's, systemd's or the like is named without its `ssh`."""
     arrows = [
         command

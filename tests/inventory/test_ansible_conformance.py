@@ -29,7 +29,7 @@ INVENTORIES = int(os.environ.get("FLEETRECOVER_INVENTORIES", "100"))
 @pytest.mark.sampled(first=0)
 @needs_ansible
 @pytest.mark.parametrize("count", [10, pytest.param(INVENTORIES, marks=pytest.mark.long)])
-def test_the_same_hosts_with_the_same_variables(tmp_path: Path, count: int) -> None:
+def test_hosts_and_variables_match_ansibles_own_reading(tmp_path: Path, count: int) -> None:
     seeds = [f"{os.environ[SEED]}/{number}" for number in range(count)]
     paths = [write_inventory(tmp_path / str(number), seed) for number, seed in enumerate(seeds)]
     answers = ansible_says(paths)

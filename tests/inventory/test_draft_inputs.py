@@ -135,7 +135,7 @@ INI: dict[str, tuple[str, dict[str, Any], str]] = {
 
 
 @pytest.mark.parametrize("name", INI)
-def test_an_ini_inventory(tmp_path: Path, name: str) -> None:
+def test_an_ini_inventory_is_converted_without_its_secrets(tmp_path: Path, name: str) -> None:
     text, values, said = INI[name]
     written, told = made(tmp_path, "hosts", text)
     check(written, values)
@@ -211,7 +211,7 @@ REFUSED: dict[str, tuple[str, str, str]] = {
 
 
 @pytest.mark.parametrize("name", REFUSED)
-def test_what_is_refused_is_named(tmp_path: Path, name: str) -> None:
+def test_a_rejected_input_names_the_file_and_the_cause(tmp_path: Path, name: str) -> None:
     file, text, said = REFUSED[name]
     with pytest.raises(InputError, match=said) as caught:
         made(tmp_path, file, text)
@@ -255,7 +255,7 @@ RKE: dict[str, tuple[str, dict[str, Any], str]] = {
 
 
 @pytest.mark.parametrize("name", RKE)
-def test_an_rke_configuration(tmp_path: Path, name: str) -> None:
+def test_an_rke_configuration_is_converted_without_its_secrets(tmp_path: Path, name: str) -> None:
     text, values, said = RKE[name]
     written, told = made(tmp_path, "cluster.yml", text)
     check(written, values)
@@ -263,7 +263,7 @@ def test_an_rke_configuration(tmp_path: Path, name: str) -> None:
     assert "geheim" not in told + json.dumps(written)
 
 
-def test_rkes_state_file(tmp_path: Path) -> None:
+def test_an_rke_state_file_is_converted(tmp_path: Path) -> None:
     node = {
         "address": "10.9.0.1",
         "internalAddress": "10.1.0.1",
@@ -279,7 +279,7 @@ def test_rkes_state_file(tmp_path: Path) -> None:
     check(written, {"cluster": "prod", "hosts.0.name": "cp", "hosts.0.etcd_address": "10.1.0.1", "hosts.0.key": "~/k"})
 
 
-def test_what_ansible_inventory_has_printed(tmp_path: Path) -> None:
+def test_the_output_of_ansible_inventory_is_converted(tmp_path: Path) -> None:
     listed = {
         "_meta": {"hostvars": {"a": {"ansible_host": "10.9.1.1", "ansible_become": True}, "b": {}}},
         "all": {"children": ["ungrouped", "etcd"]},
@@ -291,7 +291,7 @@ def test_what_ansible_inventory_has_printed(tmp_path: Path) -> None:
         check(written, {"ssh.sudo": True, "hosts.0.address": "10.9.1.1", "hosts.1.name": "b"})
 
 
-def test_a_directory_with_variables_beside(tmp_path: Path) -> None:
+def test_an_inventory_directory_is_read_with_its_variable_files(tmp_path: Path) -> None:
     base = tmp_path / "inventory"
     for name, text in {
         "01-hosts": "[etcd]\na ansible_user=early\nb\n",
@@ -312,7 +312,7 @@ def test_a_directory_with_variables_beside(tmp_path: Path) -> None:
     assert any("ansible-vault" in note for note in draft.notes)
 
 
-def test_a_priority_in_group_vars_means_nothing(tmp_path: Path) -> None:
+def test_a_priority_in_group_vars_is_ignored(tmp_path: Path) -> None:
     """Ansible reads group_vars files in the order that such a priority would set, so it has no effect there."""
     (tmp_path / "hosts").write_text("[etcd]\na\n[etcd:vars]\nansible_user=first\n[z]\na\n[z:vars]\nansible_user=last\n")
     (tmp_path / "group_vars").mkdir()
@@ -320,7 +320,7 @@ def test_a_priority_in_group_vars_means_nothing(tmp_path: Path) -> None:
     assert read_inventory(tmp_path / "hosts")[0].variables_of("a")["ansible_user"] == "last"
 
 
-def test_another_group(tmp_path: Path) -> None:
+def test_the_group_option_selects_a_group_not_named_etcd(tmp_path: Path) -> None:
     text = "[etcd_main]\na\n[masters]\nb\n"
     with pytest.raises(InputError, match=r"groups: etcd_main, masters") as caught:
         made(tmp_path, "hosts", text)
@@ -328,7 +328,7 @@ def test_another_group(tmp_path: Path) -> None:
     assert made(tmp_path, "hosts", text, group="masters")[0]["hosts"][0]["name"] == "b"
 
 
-def test_a_program_is_not_run(tmp_path: Path) -> None:
+def test_a_dynamic_inventory_script_is_refused_and_not_run(tmp_path: Path) -> None:
     script = tmp_path / "inventory.sh"
     script.write_text(f"#!/bin/sh\ntouch {tmp_path}/run\n")
     script.chmod(0o700)
@@ -338,14 +338,14 @@ def test_a_program_is_not_run(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("raw", [b"\xff\xfe[\x00", b"[etcd]\na\xff\n"])
-def test_what_is_no_text_is_refused(tmp_path: Path, raw: bytes) -> None:
+def test_a_file_that_is_not_utf_8_is_refused(tmp_path: Path, raw: bytes) -> None:
     path = tmp_path / "hosts"
     path.write_bytes(raw)
     with pytest.raises(InputError, match="UTF-"):
         from_path(path, None)
 
 
-def test_a_byte_order_mark_is_passed_over(tmp_path: Path) -> None:
+def test_a_byte_order_mark_is_ignored(tmp_path: Path) -> None:
     path = tmp_path / "hosts"
     path.write_bytes(b"\xef\xbb\xbf[etcd]\na\n")
     assert from_path(path, None).rows[0].name == "a"
@@ -364,14 +364,14 @@ def test_a_byte_order_mark_is_passed_over(tmp_path: Path) -> None:
         ("ssh -W %h:%p 'j", None),
     ],
 )
-def test_a_proxy_command_that_is_a_jump_host(command: str, jump: tuple[str, str | None] | None) -> None:
+def test_a_jump_host_is_recognised_in_a_proxy_command(command: str, jump: tuple[str, str | None] | None) -> None:
     assert jump_of_command(command) == jump
 
 
-def test_the_first_word_for_ssh_counts() -> None:
+def test_the_first_value_of_an_ssh_option_wins() -> None:
     found = read_words("-J one -o ProxyJump=two -p2200 -p 22 -tt -o User=a -l b -C -L 1:a:2")
     assert (found.gateway, found.port, found.user, found.left) == ("one", "2200", "a", ["-L 1:a:2"])
 
 
-def test_a_jump_host_with_colons_stands_in_brackets() -> None:
+def test_an_ipv6_jump_host_is_written_in_brackets() -> None:
     assert gateway_of("[2001:db8::1]", "j", "22") == "j@[2001:db8::1]:22"

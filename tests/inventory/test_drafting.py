@@ -74,7 +74,7 @@ def made(tmp_path: Path, name: str, text: str, cluster: str | None = None) -> di
 
 
 class TestFiles:
-    def test_rke(self, tmp_path: Path) -> None:
+    def test_an_inventory_is_drafted_from_an_rke_cluster_yml(self, tmp_path: Path) -> None:
         assert made(tmp_path, "cluster.yml", RKE) == {
             "cluster": "prod",
             "ssh": {"key": "~/.ssh/rke", "gateway": "ops@jump.example:2222"},
@@ -84,7 +84,7 @@ class TestFiles:
             ],
         }
 
-    def test_ansible_ini(self, tmp_path: Path) -> None:
+    def test_an_inventory_is_drafted_from_ansible_ini(self, tmp_path: Path) -> None:
         assert made(tmp_path, "inventory.ini", INI, "other") == {
             "cluster": "other",
             "ssh": {"sudo": True},
@@ -94,7 +94,7 @@ class TestFiles:
             ],
         }
 
-    def test_ansible_yaml(self, tmp_path: Path) -> None:
+    def test_an_inventory_is_drafted_from_ansible_yaml(self, tmp_path: Path) -> None:
         assert made(tmp_path, "hosts.yaml", YAML)["hosts"] == [
             {"name": "node1", "address": "192.0.2.1", "etcd_address": "10.0.0.1", "user": "core"},
             {"name": "node2", "address": "192.0.2.2", "user": "core"},
@@ -116,17 +116,17 @@ class TestFiles:
             ("k.yml", "nodes: [{role: [etcd], address: '-oProxyCommand=x'}]", "neither a host name nor an IP"),
         ],
     )
-    def test_what_is_wrong_is_named(self, tmp_path: Path, name: str, text: str, said: str) -> None:
+    def test_an_invalid_source_is_refused_with_the_cause(self, tmp_path: Path, name: str, text: str, said: str) -> None:
         with pytest.raises(InputError, match=said):
             made(tmp_path, name, text)
 
-    def test_a_file_that_is_not_there(self, tmp_path: Path) -> None:
+    def test_a_missing_source_file_is_an_input_error(self, tmp_path: Path) -> None:
         with pytest.raises(InputError, match="no such file"):
             from_file(tmp_path / "none.yml", None)
 
 
 class TestNodes:
-    def test_from_what_etcd_lists(self) -> None:
+    def test_an_inventory_is_drafted_from_a_nodes_member_list(self) -> None:
         members = tuple(
             LiveMember(n, f"etcd-node{n}" if n < 3 else "", (f"https://10.0.0.{n}:2380",), (), False) for n in (2, 1, 3)
         )
@@ -146,11 +146,11 @@ class TestNodes:
         assert draft.notes[0] == "node1 (10.0.0.1), node2 (10.0.0.2): read on 10.0.0.3 from etcd's member list"
         assert draft.notes[-1].startswith("node3 (10.0.0.3): given with --from")
 
-    def test_a_node_that_knows_nothing(self) -> None:
+    def test_a_node_without_etcd_members_is_an_input_error(self) -> None:
         with pytest.raises(InputError, match="found no etcd members"):
             from_node(NodeFacts(Host("node", "10.0.0.1"), True), "etcd")
 
-    def test_odd_names_become_safe_and_stay_apart(self) -> None:
+    def test_host_names_are_sanitised_and_stay_unique(self) -> None:
         node = NodeFacts(
             Host("node", "10.0.0.1"),
             True,
@@ -165,7 +165,7 @@ def test_strings_cannot_break_out_of_the_file(tmp_path: Path) -> None:
         render(draft, tmp_path / "hosts.toml")
 
 
-def test_the_command(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_init_writes_a_private_inventory_file(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     source, target = tmp_path / "cluster.yml", tmp_path / "hosts.toml"
     source.write_text(RKE)
     assert root.run(["init", "--from", str(source), "-o", str(target)]) == 0
@@ -199,7 +199,7 @@ def test_the_command(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None
         ("clusters/prod.yml", "there is no such file"),
     ],
 )
-def test_a_word_that_is_no_host(word: str, said: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_init_rejects_a_source_that_is_no_valid_host(word: str, said: str, capsys: pytest.CaptureFixture[str]) -> None:
     settings._consoles.clear()
     assert root.run(["init", f"--from={word}", "-o", "-"]) == 3
     assert said in capsys.readouterr().err
@@ -214,7 +214,7 @@ def test_a_word_that_is_no_host(word: str, said: str, capsys: pytest.CaptureFixt
         ("root@n-1", Host("node", "n-1", user="root")),
     ],
 )
-def test_a_word_that_is_a_host(word: str, host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_init_connects_to_a_source_that_is_a_host(word: str, host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
     asked: list[Host] = []
 
     def connected(fleet: Fleet, _: object) -> None:

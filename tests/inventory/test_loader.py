@@ -21,7 +21,7 @@ def load(tmp_path: Path, text: str | bytes) -> Fleet:
     return load_fleet(path)
 
 
-def test_the_smallest_inventory(tmp_path: Path) -> None:
+def test_a_minimal_inventory_loads_with_defaults(tmp_path: Path) -> None:
     fleet = load(tmp_path, MINIMAL)
     assert (fleet.cluster, fleet.hosts, fleet.source) == (
         "prod",
@@ -31,7 +31,7 @@ def test_the_smallest_inventory(tmp_path: Path) -> None:
     assert (fleet.ssh, fleet.etcd, fleet.kubernetes) == tuple(kind() for kind in SECTIONS.values())
 
 
-def test_everything_that_can_be_set(tmp_path: Path) -> None:
+def test_explicit_settings_are_loaded(tmp_path: Path) -> None:
     fleet = load(
         tmp_path,
         """
@@ -106,7 +106,7 @@ def test_everything_that_can_be_set(tmp_path: Path) -> None:
         ),
     ],
 )  # fmt: skip
-def test_what_is_wrong_is_named(tmp_path: Path, text: str, said: str) -> None:
+def test_an_invalid_inventory_names_the_file_the_cause_and_a_hint(tmp_path: Path, text: str, said: str) -> None:
     with pytest.raises(InputError, match=re.escape(said)) as caught:
         load(tmp_path, text)
     assert caught.value.message.startswith(str(tmp_path / "hosts.toml"))
@@ -152,7 +152,9 @@ def test_hosts_behind_one_address_need_ports_of_their_own(tmp_path: Path) -> Non
         load(tmp_path, text.format(1))
 
 
-def test_where_it_is_looked_for(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_argument_overrides_the_variable_and_the_default_path(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.delenv("FLEETRECOVER_INVENTORY", raising=False)
     for name in ("argument", "environment", "hosts"):
@@ -254,7 +256,7 @@ def test_an_address_may_have_a_port(tmp_path: Path, address: str, host: str, por
         ('address = "x"\netcd_address = "10.9.1.1:peer"', "'peer' is not a port"),
     ],
 )
-def test_an_address_that_is_none(tmp_path: Path, line: str, said: str) -> None:
+def test_an_invalid_address_is_refused_with_a_hint(tmp_path: Path, line: str, said: str) -> None:
     with pytest.raises(InputError) as caught:
         load(tmp_path, f'cluster = "a"\n[[hosts]]\nname = "n"\n{line}\n')
     assert said in caught.value.message
@@ -272,7 +274,7 @@ def test_brackets_are_no_part_of_an_address(tmp_path: Path) -> None:
     assert load(tmp_path, text).hosts[0].etcd_address == "fd00::1"
 
 
-def test_one_place_written_in_two_ways_is_one_node_twice(tmp_path: Path) -> None:
+def test_two_spellings_of_one_address_are_a_duplicate_host(tmp_path: Path) -> None:
     with pytest.raises(InputError, match=r"its address fd00::1 is already used by number 1 \(a\)"):
         load(
             tmp_path,
@@ -291,12 +293,12 @@ def test_one_place_written_in_two_ways_is_one_node_twice(tmp_path: Path) -> None
     ],
     ids=["bom", "crlf", "both", "umlaut", "no last newline"],
 )
-def test_files_of_other_editors(tmp_path: Path, data: bytes) -> None:
+def test_files_with_a_bom_or_windows_line_endings_load(tmp_path: Path, data: bytes) -> None:
     assert load(tmp_path, data).hosts == (Host("etcd1", "10.0.0.11"),)
 
 
 @pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-16-be"])
-def test_utf_16_is_said_to_be_so(tmp_path: Path, encoding: str) -> None:
+def test_a_utf_16_file_is_refused_with_advice_to_use_utf_8(tmp_path: Path, encoding: str) -> None:
     mark = "" if encoding == "utf-16" else "\ufeff"
     with pytest.raises(
         InputError, match=r"hosts\.toml, line 1: the file is UTF-16 \(it has a byte order mark\)"
@@ -308,7 +310,7 @@ def test_utf_16_is_said_to_be_so(tmp_path: Path, encoding: str) -> None:
 # --- the further keys
 
 
-def test_the_further_keys(tmp_path: Path) -> None:
+def test_gateway_key_client_and_runtime_settings_are_loaded(tmp_path: Path) -> None:
     fleet = load(
         tmp_path,
         f"""{MINIMAL}gateway_key = "~/j"
@@ -328,7 +330,7 @@ def test_the_further_keys(tmp_path: Path) -> None:
     assert (host.gateway_key, host.container, host.runtime) == (Path("~/j").expanduser(), "etcd1", "podman")
 
 
-def test_the_further_keys_have_defaults(tmp_path: Path) -> None:
+def test_gateway_key_client_and_runtime_settings_have_defaults(tmp_path: Path) -> None:
     fleet = load(tmp_path, MINIMAL)
     assert (fleet.ssh.gateway_key, fleet.ssh.client, fleet.etcd.runtime, fleet.etcd.unit) == (
         None, "paramiko", "docker", None,
@@ -344,7 +346,9 @@ def test_the_further_keys_have_defaults(tmp_path: Path) -> None:
         ('runtime = "Docker"', "runtime is 'Docker'", "docker, podman"),
     ],
 )
-def test_a_word_that_is_none_of_the_few(tmp_path: Path, table: str, said: str, hint: str) -> None:
+def test_a_value_outside_the_allowed_choices_is_refused_with_a_hint(
+    tmp_path: Path, table: str, said: str, hint: str
+) -> None:
     with pytest.raises(InputError) as caught:
         load(tmp_path, MINIMAL + table)
     assert said in caught.value.message
@@ -361,7 +365,7 @@ def test_a_word_that_is_none_of_the_few(tmp_path: Path, table: str, said: str, h
         ('[etcd]\ncontainer = "-x"', "container is '-x'"),
     ],
 )
-def test_a_value_that_cannot_be_one(tmp_path: Path, table: str, said: str) -> None:
+def test_an_invalid_value_is_refused_with_a_hint(tmp_path: Path, table: str, said: str) -> None:
     path = tmp_path / "hosts.toml"
     path.write_text(f'cluster = "c"\n{table}\n[[hosts]]\nname = "a"\naddress = "10.0.0.1"\n')
     with pytest.raises(InputError, match=said) as caught:
@@ -369,12 +373,12 @@ def test_a_value_that_cannot_be_one(tmp_path: Path, table: str, said: str) -> No
     assert caught.value.hint
 
 
-def test_an_inventory_in_the_home_of_nobody() -> None:
+def test_an_inventory_in_an_unknown_users_home_is_not_found() -> None:
     with pytest.raises(InputError, match="inventory not found"):
         load_fleet(Path("~nobody-of-that-name/hosts.toml"))
 
 
-def test_values_that_the_first_release_accepted(tmp_path: Path) -> None:
+def test_values_that_the_first_release_accepted_still_load(tmp_path: Path) -> None:
     fleet = load(
         tmp_path,
         'cluster = "p"\n[ssh]\ngateway = "a, ops@b:22"\n[etcd]\ncontainer = "/etcd"\n[[hosts]]\nname = "n"\naddress = "101"\n',

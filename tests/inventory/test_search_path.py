@@ -10,7 +10,9 @@ from fleetrecover.errors import InputError
 from fleetrecover.inventory import loader
 
 
-def test_here_then_the_users_then_the_machines(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_search_order_is_current_directory_then_user_then_system(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     here, home, etc = (tmp_path / name for name in ("here", "home", "etc"))
     users = home / ".config" / "fleetrecover"
     for directory in (here, users, etc):
@@ -32,12 +34,12 @@ def test_here_then_the_users_then_the_machines(tmp_path: Path, monkeypatch: pyte
         loader.find(None)
 
 
-def test_the_users_place_follows_xdg(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_the_users_inventory_path_follows_xdg(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
     assert loader.places()[1] == tmp_path / "fleetrecover" / "hosts.toml"
 
 
-def test_one_that_points_nowhere_is_not_passed_over(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_a_dangling_inventory_symlink_is_an_error(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.delenv("FLEETRECOVER_INVENTORY", raising=False)
     monkeypatch.setattr(loader, "SYSTEM", tmp_path / "etc")

@@ -49,7 +49,9 @@ ODD_NODES: dict[str, tuple[dict[str, object], str, str]] = {
 @pytest.mark.sampled(first=6, every=5)
 @pytest.mark.parametrize("form", ["cluster.yml", "cluster.rkestate", "rancher.yml"])
 @pytest.mark.parametrize("case", ODD_NODES)
-def test_a_word_of_a_node(case: str, form: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_misspelt_rke_node_key_is_reported_with_a_suggestion(
+    case: str, form: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     more, said, meant = ODD_NODES[case]
     document: dict[str, object] = {"nodes": [NODES[0], {**NODES[1], **more}]}
     if form == "cluster.rkestate":
@@ -78,7 +80,7 @@ def test_a_word_of_a_node(case: str, form: str, tmp_path: Path, capsys: pytest.C
         ("node: [{address: 10.0.0.1, role: [etcd]}]", "`node` is not an RKE key and was ignored. Did you mean `nodes`"),
     ],
 )
-def test_where_nothing_is_left_it_is_refused_and_says_why(
+def test_a_misspelling_that_leaves_no_hosts_is_refused_with_the_cause(
     text: str, said: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     path = tmp_path / "cluster.yml"
@@ -103,14 +105,16 @@ def test_where_nothing_is_left_it_is_refused_and_says_why(
         ("bastion_host: {adress: j}", "bastion_host: `adress` is not a bastion_host key"),
     ],
 )
-def test_a_word_beside_the_nodes(more: str, said: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_misspelt_top_level_key_is_reported(
+    more: str, said: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     path = tmp_path / "cluster.yml"
     path.write_text(f"{more}\nnodes: [{{address: a, role: [etcd]}}]")
     code, err = told(path, capsys)
     assert (code, said in err) == (0, True), err
 
 
-def test_rkes_own_words_are_known(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_valid_rke_keys_cause_no_warning(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """All of a node's, as RKE's YAML and its state file spell them; and whatever stands beside the nodes."""
     node = {word: "x" for word in NODE if word not in ("role", "port", "ssh_agent_auth")}
     for spelt in (node, {CAMEL.get(word, word): value for word, value in node.items()}):
@@ -137,7 +141,9 @@ ODD_VARIABLES = {
 @pytest.mark.sampled(first=6, every=5)
 @pytest.mark.parametrize("form", ["ini", "yml", "group_vars", "list.json"])
 @pytest.mark.parametrize("word", ODD_VARIABLES)
-def test_a_variable_of_ansible(word: str, form: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_misspelt_ansible_variable_gets_a_suggestion(
+    word: str, form: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     path = tmp_path / f"inventory.{form}"
     if form == "ini":
         path.write_text(f"[etcd]\na {word}=x\nb\n")
@@ -155,7 +161,9 @@ def test_a_variable_of_ansible(word: str, form: str, tmp_path: Path, capsys: pyt
     assert f"a: `{word}` is not an Ansible variable and was ignored. Did you mean `{ODD_VARIABLES[word]}`?" in err
 
 
-def test_many_hosts_with_the_same_are_told_in_one_line(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_one_misspelling_on_many_hosts_is_reported_in_one_line(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     path = tmp_path / "hosts"
     path.write_text("[etcd]\nn[1:3]\n[etcd:vars]\nansible_usr=core\n[basiton]\nj\n")
     _, err = told(path, capsys)
@@ -256,7 +264,7 @@ FACTS = (
 )
 
 
-def test_what_ansible_knows_or_others_have_is_left_alone() -> None:
+def test_valid_ansible_and_third_party_variables_cause_no_warning() -> None:
     """Its own further words, its facts, Kubespray's variables, and anything else that people have."""
     words = [
         *(*ANSIBLES_OWN, *MATTERS),

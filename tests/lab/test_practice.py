@@ -34,12 +34,12 @@ def score(**more: Any) -> Score:
     return Score(**{**fields, "typed": (), "left": (), **more})
 
 
-def test_a_seed_is_a_scene_and_each_scene_has_a_seed() -> None:
+def test_seeds_are_deterministic_and_cover_every_scenario() -> None:
     assert {drawn(seed).told for seed in range(60)} == {scene.told for scene in SCENES}
     assert drawn(5) is drawn(5)
 
 
-def test_what_is_good_and_what_is_not() -> None:
+def test_the_score_fails_on_lost_writes_or_an_unrecovered_cluster() -> None:
     assert score().exit_code == 0
     for bad in ({"seconds": None}, {"found": 999}, {"changed": 1}, {"left": ("force flag: etcd1",)}):
         assert score(**bad).exit_code == 22, bad
@@ -47,13 +47,13 @@ def test_what_is_good_and_what_is_not() -> None:
     assert (rows["writes lost"], rows["all members available"]) == ("12 of 1,000", "after 61 s")
 
 
-def test_a_wrong_step_is_a_change_that_was_refused() -> None:
+def test_a_refused_change_counts_as_a_wrong_step() -> None:
     typed = typed_in("0 diagnose\n20 plan\n20 recover --dead etcd1\n130 recover\n2 recvoer\n0 recover\nnonsense\n")
     assert typed[2] == (20, "recover --dead etcd1")
     assert score(typed=typed).wrong_steps == ("`fleetrecover recover --dead etcd1` was refused as unsafe",)
 
 
-def test_the_time_is_until_all_served_for_good() -> None:
+def test_recovery_time_runs_until_all_members_stay_available() -> None:
     clock = iter(range(100, 200, 10))
     seen = iter([True, False, True, True, True])
     watch = Watch(lambda: next(seen), lambda: float(next(clock)))
@@ -68,7 +68,7 @@ def test_the_time_is_until_all_served_for_good() -> None:
 
 
 @pytest.mark.long
-def test_the_shell_finds_the_inventory_and_notes_what_is_typed(tmp_path: Path) -> None:
+def test_the_drill_shell_finds_the_inventory_and_records_commands(tmp_path: Path) -> None:
     place = tmp_path / "with space"
     logins = {"etcd1": ["ssh", "-V", "-o", "a b"]}
     environment = prepare(place, tmp_path / "hosts.toml", dict(os.environ), logins)
@@ -130,7 +130,7 @@ def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[FakeLab]:
     yield made
 
 
-def test_it_is_broken_handed_over_and_scored(lab: FakeLab) -> None:
+def test_the_drill_breaks_the_lab_hands_it_over_and_scores_the_result(lab: FakeLab) -> None:
     """The leader's disk, which has every write, is never among what is lost; nothing tells beforehand what happened."""
     said: list[str] = []
     given: list[str] = []
@@ -158,7 +158,7 @@ def test_each_rehearsal_ends_with_the_next_command(lab: FakeLab, monkeypatch: py
     assert "  fleetrecover lab break etcd3 wipe --name mine\n  fleetrecover recover\n" in ran.stderr
 
 
-def test_without_a_terminal_another_shell_is_told_what_it_needs(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_without_a_terminal_the_exports_for_another_shell_are_printed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("sys.stdin", io.StringIO("\n"))
     said: list[str] = []
     practice.hand_over({"PATH": "/a b", "FLEETRECOVER_INVENTORY": "/i"}, said.append)
@@ -166,13 +166,13 @@ def test_without_a_terminal_another_shell_is_told_what_it_needs(monkeypatch: pyt
 
 
 @pytest.mark.parametrize("words", [["--seed", "3"], ["--interactive", "--nodes", "2"]])
-def test_what_makes_no_sense_is_refused(words: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_invalid_drill_options_are_a_usage_error(words: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("fleetrecover.lab.drill.check_root", lambda: None)
     assert root.run(["drill", *words]) == 2
 
 
 @pytest.mark.parametrize("page", ["lab.md", "lab.zh.md"])
-def test_the_page_tells_of_every_break(page: str) -> None:
+def test_the_manual_lists_every_fault(page: str) -> None:
     text = (Path(__file__).parents[2] / "docs" / page).read_text(encoding="utf-8")
     assert set(FAULTS) <= set(re.findall(r"`([a-z-]+)`", text))
 

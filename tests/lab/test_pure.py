@@ -53,7 +53,7 @@ def of(runtimes: str, nodes: int = 3) -> tuple[layout.HostSpec, ...]:
 
 
 class TestLayout:
-    def test_state_survives_being_written(self) -> None:
+    def test_the_lab_state_round_trips(self) -> None:
         state = lab_state()
         assert layout.loads(state.dumps()) == state
 
@@ -62,7 +62,7 @@ class TestLayout:
         with pytest.raises(InputError):
             layout.loads(text)
 
-    def test_names_of_links_fit_the_kernel(self) -> None:
+    def test_interface_names_fit_the_kernels_limit(self) -> None:
         state = lab_state(7)
         for name in (state.bridge, *(state.veth(spec) for spec in state.hosts)):
             assert len(name) <= 15
@@ -79,7 +79,7 @@ class TestLayout:
         assert not any(subnet.overlaps(ipaddress.ip_network(text)) for text in taken)
 
     @pytest.mark.long
-    def test_no_subnet_left_is_said(self) -> None:
+    def test_no_free_subnet_is_an_input_error(self) -> None:
         with pytest.raises(InputError, match="no free"):
             layout.choose_subnet("000000", ["10.0.0.0/8"])
 
@@ -93,7 +93,7 @@ class TestLayout:
             layout.check_name(name)
 
     @pytest.mark.parametrize("nodes", [0, 8])
-    def test_too_few_and_too_many_hosts(self, nodes: int) -> None:
+    def test_too_few_or_too_many_hosts_are_refused(self, nodes: int) -> None:
         with pytest.raises(InputError):
             layout.make_hosts("10.77.1.0/24", nodes)
 
@@ -105,13 +105,13 @@ class TestFiles:
         assert parsed["ssh"] == {"user": "root", "port": 22, "key": "/k", "known_hosts": "/h"}
         assert parsed["hosts"][2] == {"name": "etcd3", "address": "10.77.1.13"}
 
-    def test_the_inventory_says_what_runs_etcd(self) -> None:
+    def test_the_inventory_names_each_hosts_runtime(self) -> None:
         units, mixed = (replace(lab_state(), hosts=of(text)) for text in ("systemd", "docker,docker,systemd"))
         assert tomllib.loads(files.inventory(units, Path("/k"), Path("/h")))["etcd"] == {"runtime": "systemd"}
         parsed = tomllib.loads(files.inventory(mixed, Path("/k"), Path("/h")))
         assert [host["runtime"] for host in parsed["hosts"]] == ["docker", "docker", "systemd"]
 
-    def test_scripts_are_sh(self) -> None:
+    def test_the_lab_scripts_are_valid_sh(self) -> None:
         state = lab_state()
         for text in (
             files.boot_script(state, state.hosts[0], "sshd", systemd.first(state, state.hosts[0]), Path("/")),
@@ -129,13 +129,13 @@ class TestFiles:
         assert "root:*:" in once.shadow
         assert "nosudo:*:" in once.shadow
 
-    def test_every_host_knows_every_other(self) -> None:
+    def test_the_hosts_file_lists_the_other_hosts(self) -> None:
         state = lab_state()
         assert "10.77.1.12 node2 etcd2" in files.hosts_file(state, state.hosts[0])
 
 
 class TestContainers:
-    def test_the_shape_is_rkes(self) -> None:
+    def test_the_etcd_container_is_defined_as_rke_defines_it(self) -> None:
         state = lab_state()
         argv = rke.etcd_run(state.hosts[0], state.hosts, "3.4.23")
         assert "--restart=always" in argv
@@ -143,7 +143,7 @@ class TestContainers:
         assert argv[argv.index(rke.image_name("3.4.23")) + 1] == "/usr/local/bin/etcd"
         assert "--cert-file=/etc/kubernetes/ssl/kube-etcd-10-77-1-11.pem" in argv
 
-    def test_only_flags_that_the_version_knows(self) -> None:
+    def test_etcd_gets_only_flags_that_its_version_supports(self) -> None:
         state = lab_state()
 
         def names(version: str) -> set[str]:
@@ -161,14 +161,14 @@ class TestContainers:
 
 
 class TestKinds:
-    def test_one_for_all_or_one_for_each(self) -> None:
+    def test_a_runtime_is_given_once_for_all_hosts_or_once_per_host(self) -> None:
         assert kinds.runtimes("systemd", 3) == ("systemd",) * 3
         assert kinds.runtimes("docker,systemd", 2) == ("docker", "systemd")
         for text in ("swarm", "docker,systemd", ""):
             with pytest.raises(InputError):
                 kinds.runtimes(text, 3)
 
-    def test_kubesprays_environment(self) -> None:
+    def test_the_environment_file_follows_kubespray(self) -> None:
         hosts = of("systemd")
         lines = kubespray.environment(hosts[1], hosts, "3.5.30").splitlines()
         cluster = "etcd1=https://10.77.1.11:2380,etcd2=https://10.77.1.12:2380,etcd3=https://10.77.1.13:2380"
@@ -184,7 +184,7 @@ class TestKinds:
 
 
 class TestApt:
-    def test_one_line_style(self) -> None:
+    def test_one_line_apt_sources_are_parsed(self) -> None:
         text = (
             "# comment\n"
             "deb [arch=amd64 signed-by=/k.gpg] http://mirror.example/debian/ bookworm main contrib # more\n"
@@ -195,7 +195,7 @@ class TestApt:
             apt.Source("http://mirror.example/debian", ("bookworm",), ("main", "contrib"))
         ]
 
-    def test_deb822_style(self) -> None:
+    def test_deb822_apt_sources_are_parsed(self) -> None:
         text = (
             "Types: deb deb-src\n# a comment is no end\nURIs: http://a.example/debian\n  http://b.example/debian\n"
             "Suites: trixie trixie-updates\nComponents: main\nSigned-By:\n -----BEGIN-----\n .\n\n"
@@ -206,7 +206,7 @@ class TestApt:
         assert [source.uri for source in found] == ["http://a.example/debian", "http://b.example/debian"]
         assert found[0].suites == ("trixie", "trixie-updates")
 
-    def test_configuration_in_both_styles_and_a_mirror_list(self, tmp_path: Path) -> None:
+    def test_apt_sources_are_read_from_both_formats_and_a_mirror_list(self, tmp_path: Path) -> None:
         folder = tmp_path / "sources.list.d"
         folder.mkdir()
         (tmp_path / "mirrors").write_text("http://fast.example/ubuntu priority:1\n# no\n")
@@ -224,7 +224,7 @@ class TestApt:
         sources = [apt.Source(uri, (), ("main",)) for uri in ("http://x/debian-security", "http://x/debian")]
         assert apt.mirrors(sources) == ["http://x/debian", "http://x/debian-security"]
 
-    def test_index(self) -> None:
+    def test_the_package_index_yields_only_the_requested_package(self) -> None:
         text = (
             "Package: etcd-server-extra\nVersion: 1\nFilename: x\nSHA256: y\n\n"
             "Package: etcd-server\nVersion: 3.5.16-4\nDescription: a: b\n more: text\n"
@@ -236,7 +236,7 @@ class TestApt:
     @pytest.mark.parametrize(
         ("version", "upstream"), [("3.3.25+dfsg-6+b6", "3.3.25"), ("1:2.36-9", "2.36"), ("weird", "")]
     )
-    def test_upstream_version(self, version: str, upstream: str) -> None:
+    def test_the_upstream_version_is_taken_from_the_debian_version(self, version: str, upstream: str) -> None:
         assert apt.Package("x", version, "", "").upstream == upstream
 
     def test_a_wrong_checksum_is_noticed(self) -> None:
@@ -253,13 +253,13 @@ class TestApt:
         with pytest.raises(InputError):
             packages.etcd_programs("../../etc", lambda _: None)
 
-    def test_needed_glibc(self) -> None:
+    def test_the_required_glibc_is_the_highest_symbol_version(self) -> None:
         assert packages.needed_glibc(b"..GLIBC_2.2.5\0GLIBC_2.34\0GLIBC_2.4\0") == (2, 34)
         assert packages.needed_glibc(b"static") == (0,)
 
 
 class TestImage:
-    def test_what_ldd_says(self) -> None:
+    def test_library_paths_are_parsed_from_ldd(self) -> None:
         text = (
             "\tlinux-vdso.so.1 (0x00007f)\n"
             "\tlibc.so.6 => /lib/x86_64-linux-gnu/libc.so.6 (0x00007f)\n"
@@ -270,7 +270,7 @@ class TestImage:
 
 
 class TestCertificates:
-    def test_a_pair_names_address_and_hosts(self) -> None:
+    def test_a_certificate_names_the_hosts_addresses_and_names(self) -> None:
         authority = pki.Authority()
         pair = authority.issue("kube-etcd", ["10.0.0.1", "127.0.0.1"], ["node1", "localhost"])
         certificate = x509.load_pem_x509_certificate(pair.certificate)
@@ -292,14 +292,14 @@ class TestClient:
         ("keys", "prefix"),
         [([], ""), (["/a"], "/a"), (["/w/01", "/w/02"], "/w/0"), (["/a", "/a/b"], "/a"), (["x", "y"], "")],
     )
-    def test_common_prefix(self, keys: list[str], prefix: str) -> None:
+    def test_the_common_prefix_of_keys_is_found(self, keys: list[str], prefix: str) -> None:
         assert client.common_prefix(keys) == prefix
 
     @given(st.text())
-    def test_encoding_is_undone(self, text: str) -> None:
+    def test_the_clients_encoding_round_trips(self, text: str) -> None:
         assert client.decode(client.encode(text)) == text
 
-    def test_values_belong_to_their_keys(self) -> None:
+    def test_test_values_are_derived_from_their_keys(self) -> None:
         assert client.value_of("/k", 8) == "/k=xxxxx"
         assert client.value_of("/long", 2) == "/long="
 
@@ -324,7 +324,7 @@ class TestHost:
         assert list(inside.iterdir()) == []
         assert (outside / "kept").exists()
 
-    def test_only_paths_of_the_own_disk_can_be_looked_at(self) -> None:
+    def test_a_path_outside_the_hosts_disk_is_refused(self) -> None:
         one = host.LabHost("etcd1", "node1", "10.0.0.1", Path("/lab/etcd1"), None)
         assert one.path("/var/lib/etcd") == Path("/lab/etcd1/disk/var/lib/etcd")
         with pytest.raises(ValueError, match="not below"):
@@ -343,7 +343,7 @@ class TestInstall:
             assert policy.read_text() == "theirs"
         assert policy.read_text() == "theirs"
 
-    def test_our_policy_goes_again(self, tmp_path: Path) -> None:
+    def test_the_temporary_service_policy_is_removed_afterwards(self, tmp_path: Path) -> None:
         policy = tmp_path / "policy-rc.d"
         policy.write_text(install.POLICY_TEXT)  # a killed installation left it
         with install.services_stay_down(policy):

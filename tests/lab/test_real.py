@@ -25,7 +25,7 @@ def ssh(lab: Lab, name: str, command: str, user: str = "root") -> subprocess.Com
 
 
 class TestHosts:
-    def test_each_is_its_own_machine(self, healthy: Lab) -> None:
+    def test_each_host_has_its_own_hostname_network_and_processes(self, healthy: Lab) -> None:
         for one in healthy.hosts:
             said = ssh(
                 healthy,
@@ -34,12 +34,12 @@ class TestHosts:
             )
             assert said.stdout.split() == [one.hostname, "eth0", "lo", "sh", "etcd"]
 
-    def test_logins_with_and_without_sudo(self, healthy: Lab) -> None:
+    def test_the_lab_has_logins_with_and_without_sudo(self, healthy: Lab) -> None:
         assert ssh(healthy, "etcd1", "sudo -n id -u", "ops").stdout == "0\n"
         assert ssh(healthy, "etcd1", "sudo -n id -u", "nosudo").returncode == 1
         assert ssh(healthy, "etcd1", "id -un", "nosudo").stdout == "nosudo\n"
 
-    def test_a_write_inside_does_not_reach_the_machine(self, lab: Lab) -> None:
+    def test_a_write_on_one_host_is_invisible_outside_it(self, lab: Lab) -> None:
         lab.shell("etcd1", "echo x >/usr/local/bin/only-in-etcd1; echo y >/etc/only-in-etcd1")
         assert not Path("/usr/local/bin/only-in-etcd1").exists()
         assert lab.exec("etcd2", ["test", "-e", "/etc/only-in-etcd1"]).returncode == 1
@@ -62,7 +62,7 @@ class TestHosts:
 @pytest.mark.slow
 @pytest.mark.skipif(not systemd.PROGRAM.exists(), reason="systemd is not installed on this machine")
 @pytest.mark.parametrize("runtime", ["systemd", "docker,systemd"])
-def test_etcd_may_be_a_unit(runtime: str) -> None:
+def test_etcd_can_run_as_a_systemd_unit(runtime: str) -> None:
     """It comes back after a power cut, goes and is made anew as a container does."""
     nodes = runtime.count(",") + 1
     name = f"units-{os.getpid()}"
@@ -86,7 +86,7 @@ def test_etcd_may_be_a_unit(runtime: str) -> None:
 
 class TestBreaking:
     @pytest.mark.slow
-    def test_a_power_cut_takes_everything_and_the_disk_stays(self, healthy: Lab) -> None:
+    def test_a_power_cut_kills_all_processes_and_keeps_the_disk(self, healthy: Lab) -> None:
         client = healthy.client()
         with client.writer(threads=4) as writer:
             writer.wait_for(200)
@@ -117,7 +117,7 @@ class TestBreaking:
         healthy.wait_healthy()
         assert host.etcd_pids(healthy.host("etcd2")) != before
 
-    def test_a_removed_container_and_a_wiped_disk(self, lab: Lab) -> None:
+    def test_a_container_can_be_removed_and_a_disk_wiped(self, lab: Lab) -> None:
         lab.remove_etcd("etcd3")
         lab.power_off("etcd2")
         lab.wipe("etcd2")
@@ -128,7 +128,7 @@ class TestBreaking:
             lab.shell("etcd2", "true")
 
     @pytest.mark.slow
-    def test_dockerd_stops_with_its_containers_and_crashes_without(self, healthy: Lab) -> None:
+    def test_stopping_dockerd_stops_its_containers_and_a_crash_does_not(self, healthy: Lab) -> None:
         healthy.stop_dockerd("etcd1")
         assert host.etcd_pids(healthy.host("etcd1")) == []
         healthy.start_dockerd("etcd1")
@@ -147,7 +147,7 @@ class TestBreaking:
         lab.shell("etcd3", "rm /var/lib/one-more")
 
     @pytest.mark.slow
-    def test_disks_and_files_that_are_not_what_they_were(self, lab: Lab) -> None:
+    def test_disk_certificate_and_cron_faults_take_effect(self, lab: Lab) -> None:
         """As it is typed: a member that began anew, exchanged disks, a lost certificate, cron; the last two are taken back."""
 
         def done(host: str, what: str) -> None:
@@ -174,7 +174,7 @@ class TestBreaking:
             done("etcd1", word)
             assert (lab.exec("etcd1", ["test", "-e", path]).returncode == 0) is there, word
 
-    def test_a_bad_network_or_a_clear_no(self, healthy: Lab) -> None:
+    def test_netem_is_applied_or_clearly_refused(self, healthy: Lab) -> None:
         try:
             healthy.netem("etcd1", "delay 1ms")
         except Refused as error:
@@ -184,7 +184,7 @@ class TestBreaking:
 
 class TestShapes:
     @pytest.mark.slow
-    def test_a_control_plane_and_an_internal_address(self, base: Path) -> None:
+    def test_the_lab_can_run_a_control_plane_and_bind_an_internal_address(self, base: Path) -> None:
         lab = Lab.up("killed", nodes=1, directory=base, kubernetes=True, internal=True)
         names = lab.shell("etcd1", "docker ps --format {{.Names}} --filter status=running").split()
         assert sorted(names) == ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"]
@@ -196,7 +196,7 @@ class TestShapes:
 class TestReset:
     @pytest.mark.slow
     @pytest.mark.parametrize("version", ["3.3.25", "3.5.16", "3.5.30", "3.4.23"])
-    def test_another_version(self, shared: Lab, version: str) -> None:
+    def test_the_lab_runs_another_etcd_version(self, shared: Lab, version: str) -> None:
         shared.reset_etcd(version)
         written = shared.client().fill("/f/", 300)
         for one in shared.hosts:
@@ -221,7 +221,7 @@ class TestReset:
 
 
 class TestWriter:
-    def test_a_limit_and_a_record(self, healthy: Lab, tmp_path: Path) -> None:
+    def test_the_writer_stops_at_its_limit_and_records_acknowledged_keys(self, healthy: Lab, tmp_path: Path) -> None:
         record = tmp_path / "acknowledged"
         writer = healthy.client().writer(prefix="/r/", threads=3, limit=100, record=record)
         writer.start()
@@ -229,7 +229,7 @@ class TestWriter:
         assert len(acknowledged) >= 100
         assert sorted(record.read_text().split()) == sorted(acknowledged)
 
-    def test_what_is_missing_or_wrong_is_found(self, healthy: Lab) -> None:
+    def test_the_client_finds_missing_wrong_and_extra_keys(self, healthy: Lab) -> None:
         client = healthy.client()
         written = client.fill("/v/", 5)
         client.put("/v/00000003", "changed")
@@ -237,28 +237,28 @@ class TestWriter:
         verdict = client.verify({**written, "/v/8": "never written"}, "etcd2")
         assert (verdict.missing, verdict.wrong, verdict.extra) == (("/v/8",), ("/v/00000003",), 1)
 
-    def test_pages_are_put_together(self, healthy: Lab) -> None:
+    def test_the_client_reads_keys_across_several_pages(self, healthy: Lab) -> None:
         written = healthy.client().fill("/p/", 4500, size=10)
         assert healthy.client().verify(written, "etcd3").whole
         assert healthy.client().count("/p/") == 4500
 
 
 class TestCommandLine:
-    def test_status_as_json(self, healthy: Lab) -> None:
+    def test_lab_status_prints_json(self, healthy: Lab) -> None:
         done = CliRunner().invoke(app, ["status", "--name", healthy.name, "--json"])
         parsed = json.loads(done.stdout)
         assert [row["healthy"] for row in parsed["hosts"]] == [True, True, True]
 
-    def test_break_and_status(self, lab: Lab) -> None:
+    def test_lab_status_shows_a_fault_from_lab_break(self, lab: Lab) -> None:
         runner = CliRunner()
         assert runner.invoke(app, ["break", "etcd2", "power-off", "--name", lab.name]).exit_code == 0
         assert "power is off" in runner.invoke(app, ["status", "--name", lab.name]).stdout
 
-    def test_a_lab_that_is_up_is_not_built_over(self, healthy: Lab) -> None:
+    def test_lab_up_refuses_a_running_lab(self, healthy: Lab) -> None:
         with pytest.raises(Refused, match="already running"):
             Lab.up(healthy.name)
 
-    def test_one_process_at_a_time(self, healthy: Lab) -> None:
+    def test_a_lab_is_locked_against_a_second_process(self, healthy: Lab) -> None:
         path = healthy.directory.with_name(f".{healthy.name}.lock")
         script = (
             "import sys\nfrom pathlib import Path\nfrom fleetrecover.lab import lock\n"
@@ -315,7 +315,7 @@ MOMENTS: dict[str, Callable[[Path, str], bool]] = {
 class TestCleanliness:
     @pytest.mark.slow
     @pytest.mark.parametrize("moment", MOMENTS)
-    def test_a_killed_up_is_cleared_away(self, base: Path, moment: str, tmp_path: Path) -> None:
+    def test_leftovers_of_a_killed_lab_up_can_be_cleared(self, base: Path, moment: str, tmp_path: Path) -> None:
         path, said = base / "killed", tmp_path / "said"
         with said.open("w") as sink:
             child = subprocess.Popen([sys.executable, "-c", UP, str(base)], stdout=sink)
@@ -329,7 +329,7 @@ class TestCleanliness:
         assert list(base.iterdir()) == []
 
     @pytest.mark.slow
-    def test_up_after_a_killed_up_and_a_second_lab_beside(self, base: Path, healthy: Lab) -> None:
+    def test_lab_up_works_after_a_killed_one_and_beside_another_lab(self, base: Path, healthy: Lab) -> None:
         path = base / "killed"
         child = subprocess.Popen([sys.executable, "-c", UP, str(base)], stdout=subprocess.DEVNULL)
         system.wait_until((path / "etcd2/boot.log").exists, "a host", timeout=60, interval=0.001)
@@ -341,7 +341,7 @@ class TestCleanliness:
         assert leftovers(path) == []
         healthy.wait_healthy()
 
-    def test_a_failing_up_clears_up_after_itself(self, base: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def test_a_failed_lab_up_leaves_nothing_behind(self, base: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         def fail(*_: object) -> None:
             raise LabError("as if etcd did not start")
 
@@ -351,7 +351,7 @@ class TestCleanliness:
         assert leftovers(base / "killed") == []
 
     @pytest.mark.slow
-    def test_a_version_that_is_not_to_be_had(self, base: Path) -> None:
+    def test_an_unavailable_version_is_refused_with_the_available_ones(self, base: Path) -> None:
         with pytest.raises(InputError, match=r"no etcd 0\.0\.1; it has .*3\.4\.23"):
             Lab.up("killed", nodes=1, etcd="0.0.1", directory=base)
         assert leftovers(base / "killed") == []

@@ -74,7 +74,7 @@ def test_a_translation_has_the_fields_and_commands_of_its_template(catalogue: Ca
     assert not wrong
 
 
-def test_every_mark_has_a_literal_template_that_babel_finds(
+def test_every_gettext_call_has_a_literal_template_that_babel_finds(
     modules: dict[str, ast.Module], in_sources: set[tuple[str, ...]]
 ) -> None:
     """An f-string or a variable would never be found in the catalogue."""
@@ -129,7 +129,7 @@ def _is_sentence(literal: ast.Constant | ast.JoinedStr) -> bool:
     return bool(english_in(text)) and not text.startswith(("fleetrecover ", "apt ", "apt-get "))
 
 
-def test_no_variable_hides_the_mark(modules: dict[str, ast.Module]) -> None:
+def test_no_variable_shadows_the_gettext_function(modules: dict[str, ast.Module]) -> None:
     """A function that calls `_` names its unused variables `__`."""
     hidden = [
         f"{name}:{function.lineno}"

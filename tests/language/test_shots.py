@@ -15,7 +15,7 @@ from tests.language.shots import KEPT, NAMES, shot
 
 @pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("name", NAMES)
-def test_a_chinese_terminal(name: str) -> None:
+def test_chinese_terminal_output_matches_its_golden_text_and_fits(name: str) -> None:
     """When a message has changed: `python -m tests.language --write` (it needs its translation, too)."""
     now = shot(name)
     for part in re.split(r"(?m)^\$ ", now)[1:]:

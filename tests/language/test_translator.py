@@ -65,25 +65,25 @@ def translator() -> Translator:
         ("", ""),
     ],
 )
-def test_translation(translator: Translator, text: str, expected: str) -> None:
+def test_messages_are_translated_as_expected(translator: Translator, text: str, expected: str) -> None:
     assert translator.told(text) == expected
 
 
 @given(st.text(alphabet="成员，。（ab `1 ", max_size=60), st.integers(20, 50))
-def test_no_line_is_wider_and_nothing_is_lost(text: str, width: int) -> None:
+def test_wrapping_wide_characters_keeps_the_width_and_all_text(text: str, width: int) -> None:
     lines = wide_lines(text, width, "", "  ")
     held = max((cell_len(found) for found in re.findall(r"`[^`]*`|[ab1`]+", text)), default=0)
     assert all(cell_len(line) <= max(width, held + 8) for line in lines)
     assert re.sub(r"[\s\\]", "", "".join(lines)) == re.sub(r"\s", "", text)
 
 
-def test_the_language_is_the_option_s_then_the_locale_s() -> None:
+def test_the_lang_option_overrides_the_locale() -> None:
     assert of_words(["diagnose"], {"LANG": "zh_CN.UTF-8"}) == "zh"
     assert of_words(["--lang", "en", "diagnose"], {"LANG": "zh_CN.UTF-8"}) == "en"
     assert of_words(["lab", "ssh", "--", "--lang", "zh"], {}) == "en"
 
 
-def test_english_costs_nothing() -> None:
+def test_english_uses_no_translator() -> None:
     speak("en")
     text = Translated("as it is")
     assert spoken() is None and told(text) is text

@@ -28,7 +28,7 @@ def total(found):
 """
 
 
-def test_every_change_is_another_program() -> None:
+def test_every_mutant_has_distinct_code() -> None:
     path = Path("thing.py")
     found = mutants(path, SOURCE)
     codes = {mutated_code(mutant, SOURCE) for mutant in found}
@@ -47,12 +47,12 @@ def read(data):
 """
 
 
-def test_what_only_a_type_checker_reads_is_left_alone() -> None:
+def test_type_annotations_are_not_mutated() -> None:
     assert not [each for each in mutants(Path("thing.py"), TYPES) if "|" in each.before or "False" in each.after]
 
 
 @pytest.mark.parametrize("after", ["n // 2 - 1", "n * 2"])
-def test_the_code_is_that_of_the_function_with_the_change(after: str) -> None:
+def test_a_mutants_code_behaves_as_the_changed_function(after: str) -> None:
     space: dict[str, Any] = {}
     exec(compile(SOURCE, "thing.py", "exec"), space)
     mutant = next(each for each in mutants(Path("thing.py"), SOURCE) if each.after == after)
@@ -79,7 +79,7 @@ def grade(points):
 """
 
 
-def test_each_statement_tells_that_it_is_reached() -> None:
+def test_instrumented_statements_report_when_they_are_reached() -> None:
     """So that a mutant is only judged by those tests that reach it."""
     reached: list[tuple[str, int, int]] = []
     space: dict[str, Any] = {"told": reached.append}

@@ -35,14 +35,14 @@ def test_mutants_are_killed(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_where_no_test_enters_it_says_so(tmp_path: Path) -> None:
+def test_files_that_no_test_covers_are_reported(tmp_path: Path) -> None:
     code, said = told(tmp_path, "fleetrecover/planning/space.py", "--sample", "3", "--tests", "tests/util/test_text.py")
     assert code != 0
     assert "no test enters any function of these files" in said
 
 
 @pytest.mark.slow
-def test_what_the_type_checker_refuses_is_not_left() -> None:
+def test_mutants_that_the_type_checker_rejects_do_not_survive() -> None:
     """`make check` has both; the comments of the mutant's function are lost, and nothing else of the file."""
     path = Path("fleetrecover/util/text.py")
     source = path.read_text()

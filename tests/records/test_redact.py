@@ -40,14 +40,14 @@ def make(tmp_path: Path) -> Driver:
     return recovery_driver(surveys.survey(node), transport, "t", journal, Silent(), lambda _: None)  # type: ignore[arg-type]
 
 
-def test_the_last_words_of_a_container(tmp_path: Path) -> None:
+def test_secrets_in_a_container_log_are_masked(tmp_path: Path) -> None:
     """etcd logs every variable that begins with ETCD_ and that it does not know, with its value."""
     told = describe_instance(make(tmp_path), "etcd1", "etcd")
     assert "unrecognized environment variable ETCD_ROOT_SECRET=***" in told
     assert SECRET not in told
 
 
-def test_what_an_engine_says_to_a_command_that_failed(tmp_path: Path) -> None:
+def test_secrets_in_a_docker_error_are_masked(tmp_path: Path) -> None:
     applier = make(tmp_path)
     step = s.FinishRun("etcd1", RunPaths("/d.fleetrecover", "r1"), "/d")
     with pytest.raises(CommandFailed) as caught:

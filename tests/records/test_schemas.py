@@ -57,7 +57,7 @@ def shown(document: Any) -> Any:
 
 
 @pytest.mark.long
-def test_documents_of_drawn_worlds() -> None:
+def test_json_of_generated_scenarios_matches_the_schemas() -> None:
     held = [SavedSurvey(draw(seed).world.survey(True)) for seed in range(25)]
     held += [SavedSurvey(FakeFleet.broken(3, wiped=2).survey()), SavedSurvey(survey_with_private_names())]
     plans = 0
@@ -77,7 +77,7 @@ def test_documents_of_drawn_worlds() -> None:
     assert plans > 3
 
 
-def test_what_a_recovery_and_a_verification_print() -> None:
+def test_recover_and_verify_json_matches_the_schemas() -> None:
     judgement = Verification((CheckResult("all voters", True, "3"),), ("a",), 7, True)
     outcomes = (StepResult("Fence", "a", 0.1, "stopped", None), StepResult("Fence", "b", 0.1, "", Refused("no")))
     for told in (judgement, None):
@@ -87,7 +87,7 @@ def test_what_a_recovery_and_a_verification_print() -> None:
     check("verify", shown(judgement_document(judgement) | rest))
 
 
-def test_the_programs_own_output(
+def test_the_programs_real_output_matches_the_schemas(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path))
@@ -113,7 +113,7 @@ class Quiet:
         return lambda *_, **__: None
 
 
-def test_events_of_a_plan(tmp_path: Path) -> None:
+def test_the_events_of_a_plan_match_the_schema(tmp_path: Path) -> None:
     found = FakeFleet.broken(3, wiped=2).survey()
     plan = offline.plan_of(SavedSurvey(found), RecoverOptions(), run="r1", started="2026-01-01T00:00:00Z")[2]
     assert plan is not None
@@ -137,7 +137,7 @@ def test_events_of_a_plan(tmp_path: Path) -> None:
         check("event", each)
 
 
-def test_the_words_of_the_schemas_are_the_programs() -> None:
+def test_schema_enums_match_the_programs_enums() -> None:
     told = schema("diagnose")
     assert set(told["properties"]["verdict"]["enum"]) == {each.value for each in Verdict}
     assert set(told["properties"]["remedy"]["enum"]) == {each.value for each in Remedy}
@@ -166,13 +166,13 @@ SHOWN = ("check", "report", "hosts", "run-config", "inspect", "snapshot-list")
 
 @pytest.mark.sampled(first=2)
 @pytest.mark.parametrize("name", SHOWN)
-def test_what_a_command_prints_over_the_fakes(name: str) -> None:
+def test_each_commands_json_on_mock_hosts_matches_its_schema(name: str) -> None:
     shot = SHOTS[name]
     text, _ = seen_on(replace(shot, words=("--json", *shot.words)), 160)
     check(name, json.JSONDecoder().raw_decode(text[text.index("{") :])[0])
 
 
-def test_what_the_rehearsals_and_an_estate_print() -> None:
+def test_drill_lab_and_check_all_json_matches_the_schemas() -> None:
     report = RecoveryReport("r1", "recovered", Remedy.RESET, None, 7, 8, None, 1.5, 2.5, ())
     check("drill", shown(DrillResult(3, "3.4.23", ("etcd1",), 9, 9, 0, True, report).document))
     for seconds in (None, 3.0):
@@ -186,7 +186,7 @@ def test_what_the_rehearsals_and_an_estate_print() -> None:
     check("clusters", shown(clusters_document(rows)))
 
 
-def test_what_snapshots_print() -> None:
+def test_snapshot_json_matches_the_schemas() -> None:
     some: Any = SimpleNamespace
     content = some(revision=5, keys=3, size=4096, identity="a")
     saved_one = SavedSnapshot(

@@ -50,7 +50,7 @@ def config(directory: Path, text: str) -> str:
 
 
 @pytest.mark.parametrize("text", [*ALIKE.values(), *EACH.values()], ids=[*ALIKE, *EACH])
-def test_what_comes_of_it_is_what_ssh_says(
+def test_a_shared_ssh_config_lookup_equals_per_host_lookups(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, asked: list[str], text: str
 ) -> None:
     path = config(tmp_path, text)
@@ -66,7 +66,7 @@ def test_what_comes_of_it_is_what_ssh_says(
     assert found == [each.target(host) for host in fleet.hosts]
 
 
-def test_a_wrong_line_is_told_with_the_hosts_name(tmp_path: Path) -> None:
+def test_an_ssh_config_error_names_the_host_and_line(tmp_path: Path) -> None:
     path = config(tmp_path, "Port many\n")
     fleet = Fleet("c", (Host("h", HOSTS[0]),))
     with pytest.raises(Exception, match=r"10\.0\.0\.11: ssh rejects its configuration: .*line 1"):

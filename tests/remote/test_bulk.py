@@ -58,7 +58,7 @@ def options(argv: list[str]) -> list[str]:
     return [argv[at + 1] for at, word in enumerate(argv) if word == "-o"]
 
 
-def test_the_command_line_is_strict_and_its_own() -> None:
+def test_the_ssh_command_is_strict_and_ignores_the_users_config() -> None:
     argv = client_argv("ssh", target(keys=(Path("/k"),), only_keys=True), 10, "sudo", "-n", "sh")
     assert argv[:3] == ["ssh", "-F", "/dev/null"]
     assert argv[-5:] == ["--", "10.0.0.1", "sudo", "-n", "sh"]
@@ -101,20 +101,20 @@ def test_without_known_hosts_nothing_is_trusted() -> None:
     assert "UserKnownHostsFile=/dev/null" in options(client_argv("ssh", target(known_hosts=()), 10, "sh"))
 
 
-def test_a_client_that_cannot_start() -> None:
+def test_a_missing_ssh_client_makes_bulk_transfer_unavailable() -> None:
     with pytest.raises(BulkUnavailable):
         ProcessWire(["/nonexistent/ssh"], 5)
 
 
 @pytest.mark.sampled(first=1)
 @pytest.mark.parametrize("script", ["echo no route >&2; exit 255", "exec sleep 4731"])
-def test_a_client_that_does_not_come_up(script: str) -> None:
+def test_an_ssh_client_that_never_gets_ready_is_stopped(script: str) -> None:
     with pytest.raises(BulkUnavailable):
         ProcessWire(["sh", "-c", script], 0.5)
     assert left("sleep 4731") == []
 
 
-def test_a_client_whose_login_prints_for_ever_is_left_before_its_time_is_over() -> None:
+def test_an_ssh_client_with_endless_login_output_is_stopped_early() -> None:
     """Its memory is ours: a minute of it would be gigabytes."""
     with pytest.raises(BulkUnavailable, match="the login shell printed more than"):
         ProcessWire(["sh", "-c", "exec yes welcome"], 3600)
@@ -129,7 +129,7 @@ def large(script: str, timeout: float = 30) -> Command:
 @lab
 @needs_client
 @pytest.mark.parametrize("client", [None, "", "openssh"])
-def test_up_and_down(sshd: Sshd, tmp_path: Path, client: str | None) -> None:
+def test_large_uploads_and_downloads_arrive_intact(sshd: Sshd, tmp_path: Path, client: str | None) -> None:
     fleet = sshd.fleet()
     sink, sent, got = io.BytesIO(), [0], [0]
     assert len(PAYLOAD) >= SMALL
@@ -147,7 +147,7 @@ def test_up_and_down(sshd: Sshd, tmp_path: Path, client: str | None) -> None:
 
 @lab
 @needs_client
-def test_through_a_gateway(make_sshd: Callable[..., Sshd]) -> None:
+def test_a_bulk_transfer_works_through_a_gateway(make_sshd: Callable[..., Sshd]) -> None:
     gateway, node = make_sshd(), make_sshd()
     gateway.authorize(node.login_key)
     known = node.known_line() + gateway.known_line()
@@ -176,7 +176,7 @@ def test_an_unknown_host_key_anywhere_is_refused(make_sshd: Callable[..., Sshd],
 
 @lab
 @needs_client
-def test_the_reason_is_said_as_precisely_as_without_the_client(sshd: Sshd) -> None:
+def test_bulk_transfers_raise_the_same_error_types_as_other_commands(sshd: Sshd) -> None:
     cases: list[tuple[dict[str, object], type[Exception]]] = [
         ({"user": "nobody-of-that-name"}, LoginFailed),
         ({"user": PLAIN_USER, "sudo": True}, SudoFailed),
@@ -189,7 +189,7 @@ def test_the_reason_is_said_as_precisely_as_without_the_client(sshd: Sshd) -> No
 
 
 @lab
-def test_a_client_that_fails_is_replaced(sshd: Sshd) -> None:
+def test_a_failing_ssh_client_falls_back_to_paramiko(sshd: Sshd) -> None:
     fleet = sshd.fleet()
     sink = io.BytesIO()
     with transport(fleet, shutil.which("false")) as carrier:
@@ -241,7 +241,9 @@ def test_a_sink_that_fails_ends_the_client(sshd: Sshd, client: str | None) -> No
 
 @lab
 @pytest.mark.parametrize("client", [pytest.param(None, marks=needs_client), "", "openssh"])
-def test_relay(make_sshd: Callable[..., Sshd], tmp_path: Path, client: str | None) -> None:
+def test_a_relay_between_hosts_arrives_intact_with_progress(
+    make_sshd: Callable[..., Sshd], tmp_path: Path, client: str | None
+) -> None:
     one, two = make_sshd(), make_sshd()
     two.authorize(one.login_key)
     fleet = one.fleet(known=one.known_line() + two.known_line())
@@ -272,7 +274,7 @@ def test_relay(make_sshd: Callable[..., Sshd], tmp_path: Path, client: str | Non
         ("head -c 50000000 /dev/zero", "head -c 10", "etcd2", "exited before reading all its input"),
     ],
 )
-def test_a_relay_of_which_one_side_fails(
+def test_a_failed_relay_names_the_failing_host(
     sshd: Sshd, *, client: str | None, read: str, write: str, host: str, said: str
 ) -> None:
     fleet = sshd.fleet(names=("etcd1", "etcd2"))
@@ -281,7 +283,7 @@ def test_a_relay_of_which_one_side_fails(
     assert caught.value.host == host
 
 
-def test_a_broken_source_is_not_an_end() -> None:
+def test_a_failed_pipe_source_raises_instead_of_ending_the_stream() -> None:
     pipe = RelayPipe()
     pipe.write(b"half")
     assert pipe.read() == b"half"
@@ -298,7 +300,7 @@ def test_all_of_a_good_source_is_read() -> None:
     assert [pipe.read(), pipe.read(), pipe.read()] == [b"one", b"two", b""]
 
 
-def test_nobody_writes_into_a_pipe_that_nobody_reads() -> None:
+def test_writing_to_a_pipe_without_a_reader_raises() -> None:
     pipe = RelayPipe(depth=1)
     pipe.write(b"x")
     pipe.leave()

@@ -50,15 +50,15 @@ _KIND = "paramiko"
 
 PARAMIKO_ONLY = {
     "test_known_hosts_is_read_once_for_all_hosts": "ssh(1) reads its files itself",
-    "test_a_host_known_by_a_certificate_authority_only": "ssh(1) can check certificates of hosts",
-    "test_known_hosts_that_cannot_be_read": "ssh(1) takes it for a file without keys: see test_openssh",
-    "test_a_key_that_cannot_be_used": "ssh(1) says no more than that it was not let in",
+    "test_paramiko_refuses_a_host_known_only_by_a_certificate_authority": "ssh(1) can check certificates of hosts",
+    "test_an_unreadable_known_hosts_file_is_reported": "ssh(1) takes it for a file without keys: see test_openssh",
+    "test_an_unusable_private_key_is_named": "ssh(1) says no more than that it was not let in",
     "test_a_key_with_a_passphrase_comes_from_the_agent": "its second half wants another agent than the configuration's",
     "test_the_default_identities_are_tried_when_no_key_is_configured": "ssh(1) knows no other home than root's",
-    "test_one_host_that_is_silent_holds_up_nobody": "see test_openssh",
-    "test_a_server_that_freezes_is_noticed_long_before_the_commands_own_end": "ServerAliveInterval: see test_openssh",
-    "test_what_is_said_by_the_way_costs_no_login": "ssh(1) has all its sessions in one login",
-    "test_nothing_global_is_changed": "of Paramiko's own",
+    "test_a_silent_host_does_not_block_the_others": "see test_openssh",
+    "test_a_frozen_server_is_detected_by_keepalive_before_the_command_times_out": "ServerAliveInterval: see test_openssh",
+    "test_a_heartbeat_during_a_short_batch_opens_no_second_connection": "ssh(1) has all its sessions in one login",
+    "test_paramikos_global_settings_are_unchanged": "of Paramiko's own",
     "test_nothing_secret_is_logged": "Paramiko's log",
 }
 
@@ -111,7 +111,7 @@ def refusal(fleet: Fleet, kind: type[RemoteError]) -> RemoteError:
 
 
 @lab
-def test_a_batch(sshd: Sshd) -> None:
+def test_a_batch_returns_each_commands_exit_code_and_output(sshd: Sshd) -> None:
     fleet = sshd.fleet()
     with transport(fleet) as carrier:
         results = carrier.batch(
@@ -153,7 +153,7 @@ def test_one_shell_serves_many_batches(sshd: Sshd) -> None:
 
 
 @lab
-def test_large_binary_output(sshd: Sshd, tmp_path: Path) -> None:
+def test_large_binary_output_arrives_intact(sshd: Sshd, tmp_path: Path) -> None:
     payload = os.urandom(1 << 20) * 64
     (tmp_path / "segment.wal").write_bytes(payload)
     fleet = sshd.fleet()
@@ -166,7 +166,7 @@ def test_large_binary_output(sshd: Sshd, tmp_path: Path) -> None:
 
 
 @lab
-def test_a_long_script(sshd: Sshd) -> None:
+def test_a_script_larger_than_the_ssh_window_runs(sshd: Sshd) -> None:
     """More than the server's window holds: sending and receiving go on together."""
     assert ask(sshd.fleet(), Command("long", f": {'x' * 5_000_000}\necho {'y' * 1000}"))[0] == "y" * 1000 + "\n"
 
@@ -193,7 +193,7 @@ def test_a_known_key_is_accepted(sshd: Sshd, tmp_path: Path, form: str) -> None:
 
 
 @lab
-def test_the_kind_of_key_that_is_known_is_asked_for(make_sshd: Callable[..., Sshd], tmp_path: Path) -> None:
+def test_the_host_key_type_in_known_hosts_is_negotiated(make_sshd: Callable[..., Sshd], tmp_path: Path) -> None:
     """The server has two keys, and only the one that it would not offer first is known."""
     rsa = make_key(tmp_path / "rsa", kind="rsa")
     server = make_sshd(f"HostKey {rsa}")
@@ -202,7 +202,7 @@ def test_the_kind_of_key_that_is_known_is_asked_for(make_sshd: Callable[..., Ssh
 
 
 @lab
-def test_an_unknown_key(sshd: Sshd) -> None:
+def test_an_unknown_host_key_is_refused_with_its_fingerprint(sshd: Sshd) -> None:
     error = refusal(sshd.fleet(known=""), HostKeyProblem)
     assert "SHA256:" in error.message
     assert "is not in" in error.message
@@ -210,7 +210,7 @@ def test_an_unknown_key(sshd: Sshd) -> None:
 
 
 @lab
-def test_a_changed_key(sshd: Sshd) -> None:
+def test_a_changed_host_key_is_refused_with_both_fingerprints(sshd: Sshd) -> None:
     error = refusal(sshd.fleet(known=f"[127.0.0.1]:{sshd.port} {NOBODY}\n"), HostKeyProblem)
     assert "has changed" in error.message
     assert error.message.count("SHA256:") == 2
@@ -218,14 +218,14 @@ def test_a_changed_key(sshd: Sshd) -> None:
 
 
 @lab
-def test_a_revoked_key(sshd: Sshd) -> None:
+def test_a_revoked_host_key_is_refused(sshd: Sshd) -> None:
     error = refusal(sshd.fleet(known=f"{sshd.known_line()}@revoked * {public(sshd.host_key)}\n"), HostKeyProblem)
     assert "is revoked" in error.message
     assert "line 2" in error.message
 
 
 @lab
-def test_a_host_known_by_a_certificate_authority_only(sshd: Sshd) -> None:
+def test_paramiko_refuses_a_host_known_only_by_a_certificate_authority(sshd: Sshd) -> None:
     error = refusal(sshd.fleet(known=f"@cert-authority * {public(sshd.host_key)}\n"), HostKeyProblem)
     assert "Paramiko cannot verify host certificates" in error.message
 
@@ -238,7 +238,7 @@ def test_nothing_is_ever_added_to_known_hosts(sshd: Sshd) -> None:
 
 
 @lab
-def test_known_hosts_that_cannot_be_read(sshd: Sshd, tmp_path: Path) -> None:
+def test_an_unreadable_known_hosts_file_is_reported(sshd: Sshd, tmp_path: Path) -> None:
     assert "cannot be read" in refusal(sshd.fleet(known_hosts=tmp_path), HostKeyProblem).message
 
 
@@ -264,21 +264,23 @@ def test_known_hosts_is_read_once_for_all_hosts(sshd: Sshd, monkeypatch: pytest.
 
 
 @lab
-def test_a_wrong_user(sshd: Sshd) -> None:
+def test_a_rejected_user_is_named_in_the_login_error(sshd: Sshd) -> None:
     error = refusal(sshd.fleet(user="nobody-of-that-name"), LoginFailed)
     assert "nobody-of-that-name" in error.message
     assert str(sshd.login_key) in error.message
 
 
 @lab
-def test_a_wrong_key(sshd: Sshd, tmp_path: Path) -> None:
+def test_a_rejected_key_is_named_in_the_login_error(sshd: Sshd, tmp_path: Path) -> None:
     key = make_key(tmp_path / "other")
     assert str(key) in refusal(sshd.fleet(key=key), LoginFailed).message
 
 
 @lab
 @pytest.mark.parametrize("what", ["missing", "passphrase", "garbage"])
-def test_a_key_that_cannot_be_used(sshd: Sshd, tmp_path: Path, what: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_unusable_private_key_is_named(
+    sshd: Sshd, tmp_path: Path, what: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
     key = tmp_path / "key"
     if what == "passphrase":
@@ -331,25 +333,25 @@ def test_the_default_identities_are_tried_when_no_key_is_configured(
 
 
 @lab
-def test_a_server_that_wants_a_password(make_sshd: Callable[..., Sshd]) -> None:
+def test_the_login_error_says_that_the_server_requires_a_password(make_sshd: Callable[..., Sshd]) -> None:
     server = make_sshd("AuthenticationMethods password", "PasswordAuthentication yes", "PermitRootLogin yes")
     assert "password" in refusal(server.fleet(), LoginFailed).message
 
 
 @lab
-def test_a_user_without_a_shell(sshd: Sshd) -> None:
+def test_a_user_without_a_shell_is_a_login_error(sshd: Sshd) -> None:
     assert "`sh` did not start" in refusal(sshd.fleet(user=NO_SHELL_USER), LoginFailed).message
 
 
 @lab
-def test_sudo_that_is_refused(sshd: Sshd) -> None:
+def test_a_refused_sudo_suggests_the_sudoers_rule(sshd: Sshd) -> None:
     error = refusal(sshd.fleet(user=PLAIN_USER, sudo=True), SudoFailed)
     assert PLAIN_USER in error.message
     assert "type sudo's password on a terminal" in str(error.hint)
 
 
 @lab
-def test_sudo_that_is_granted(sshd: Sshd) -> None:
+def test_with_sudo_commands_run_as_root(sshd: Sshd) -> None:
     for sudo, wanted in ((True, "root"), (False, SUDO_USER)):
         fleet = sshd.fleet(user=SUDO_USER, sudo=sudo)
         assert ask(fleet, Command("id", "id -un"), Command("slow", "sleep 4721", timeout=1))[0] == f"{wanted}\n"
@@ -383,7 +385,7 @@ def nowhere(port: int, address: str = "127.0.0.1", timeout: float = 1.0) -> Flee
     return Fleet("test", (Host("etcd1", address),), ssh=ssh)
 
 
-def test_nobody_listens() -> None:
+def test_a_closed_port_is_reported_as_connection_refused() -> None:
     assert "connection refused" in refusal(nowhere(free_port()), Unreachable).message
 
 
@@ -394,14 +396,14 @@ def test_a_uid_without_a_name_can_connect(monkeypatch) -> None:
     assert "connection refused" in refusal(nowhere(free_port()), Unreachable).message
 
 
-def test_a_name_that_does_not_exist() -> None:
+def test_an_unresolvable_name_is_reported_as_unreachable() -> None:
     error = refusal(nowhere(22, "no-such-host.invalid", timeout=30), Unreachable)
     assert "no-such-host.invalid" in error.message
 
 
 @pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("greeting", [b"", b"SSH-2.0-Silent\r\n", b"SSH-2.0-"])
-def test_a_server_that_accepts_and_says_nothing(greeting: bytes, request: pytest.FixtureRequest) -> None:
+def test_a_server_that_accepts_but_sends_nothing_is_reported(greeting: bytes, request: pytest.FixtureRequest) -> None:
     # ssh reports only a whole line.
     is_heard = greeting.endswith(b"\n") if "openssh" in request.node.name else bool(greeting)
     with socket.create_server(("127.0.0.1", 0)) as server:
@@ -427,7 +429,7 @@ def socket_from(server: socket.socket) -> Iterator[socket.socket]:
 
 
 @pytest.mark.parametrize("greeting", [b"", b"HTTP/1.1 400 Bad Request\r\n\r\n"])
-def test_a_server_that_hangs_up(greeting: bytes) -> None:
+def test_a_server_that_hangs_up_is_unreachable(greeting: bytes) -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
 
         def accept() -> None:
@@ -439,7 +441,7 @@ def test_a_server_that_hangs_up(greeting: bytes) -> None:
 
 
 @lab
-def test_one_host_that_is_silent_holds_up_nobody(sshd: Sshd) -> None:
+def test_a_silent_host_does_not_block_the_others(sshd: Sshd) -> None:
     fleet = sshd.fleet(names=("a", "b", "c"), connect_timeout=2.0)
     with socket.create_server(("127.0.0.1", 0)) as server:
         hosts = [*fleet.hosts, Host("silent", "127.0.0.1", port=server.getsockname()[1])]
@@ -453,7 +455,9 @@ def test_one_host_that_is_silent_holds_up_nobody(sshd: Sshd) -> None:
 
 
 @lab
-def test_a_connection_that_is_cut_in_the_middle(make_sshd: Callable[..., Sshd], tmp_path: Path) -> None:
+def test_a_connection_cut_during_a_command_is_an_unknown_outcome(
+    make_sshd: Callable[..., Sshd], tmp_path: Path
+) -> None:
     server = make_sshd()
     fleet = server.fleet()
     begun = tmp_path / "begun"
@@ -504,7 +508,7 @@ def test_a_long_batch_holds_up_no_other(sshd: Sshd, tmp_path: Path, by_the_way: 
 
 @lab
 @pytest.mark.parametrize("first_by_the_way", [True, False])
-def test_what_is_said_by_the_way_costs_no_login(
+def test_a_heartbeat_during_a_short_batch_opens_no_second_connection(
     sshd: Sshd, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, first_by_the_way: bool
 ) -> None:
     """A sign of life that met another batch was given a connection of its own, or the other one was."""
@@ -520,7 +524,7 @@ def test_what_is_said_by_the_way_costs_no_login(
 
 
 @lab
-def test_who_waits_takes_the_next_connection_that_is_free(sshd: Sshd, tmp_path: Path) -> None:
+def test_a_waiting_batch_takes_the_next_free_connection(sshd: Sshd, tmp_path: Path) -> None:
     """Of four hosts that were to get the survivor's data two had waited for its quarantine, which had the first connection."""
     fleet = sshd.fleet()
     begun, end = tmp_path / "begun", tmp_path / "end"
@@ -535,7 +539,7 @@ def test_who_waits_takes_the_next_connection_that_is_free(sshd: Sshd, tmp_path: 
 
 
 @lab
-def test_a_server_that_freezes_is_noticed_long_before_the_commands_own_end(
+def test_a_frozen_server_is_detected_by_keepalive_before_the_command_times_out(
     make_sshd: Callable[..., Sshd], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Its kernel goes on acknowledging, so TCP notices nothing; the same with a gateway that hangs."""
@@ -571,7 +575,7 @@ def cut_off(server: Sshd) -> None:
 
 
 @lab
-def test_a_connection_that_died_between_batches_is_made_anew(make_sshd: Callable[..., Sshd]) -> None:
+def test_a_connection_lost_between_batches_is_reopened(make_sshd: Callable[..., Sshd]) -> None:
     server = make_sshd()
     fleet = server.fleet()
     with transport(fleet) as carrier:
@@ -581,7 +585,7 @@ def test_a_connection_that_died_between_batches_is_made_anew(make_sshd: Callable
 
 
 @lab
-def test_a_server_that_is_gone_between_batches(make_sshd: Callable[..., Sshd]) -> None:
+def test_a_server_that_stops_between_batches_becomes_unreachable(make_sshd: Callable[..., Sshd]) -> None:
     server = make_sshd()
     fleet = server.fleet()
     with transport(fleet) as carrier:
@@ -619,7 +623,7 @@ def test_closing_ends_a_batch_that_is_under_way(sshd: Sshd) -> None:
 
 
 @lab
-def test_timeouts_on_the_node(sshd: Sshd) -> None:
+def test_a_timeout_kills_the_command_and_the_batch_continues(sshd: Sshd) -> None:
     fleet = sshd.fleet()
     with transport(fleet) as carrier:
         slow, after = carrier.batch(
@@ -654,7 +658,7 @@ def test_secrets_are_on_no_command_line(sshd: Sshd, tmp_path: Path) -> None:
 
 
 @lab
-def test_a_sudo_that_never_comes_back(
+def test_a_hanging_sudo_is_reported_with_a_command_to_test_it(
     make_sshd: Callable[..., Sshd], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It is said that sudo is waited for, and how to look at it."""
@@ -670,7 +674,7 @@ def test_a_sudo_that_never_comes_back(
 
 
 @lab
-def test_with_max_sessions_1(make_sshd: Callable[..., Sshd]) -> None:
+def test_batches_work_with_max_sessions_1(make_sshd: Callable[..., Sshd]) -> None:
     server = make_sshd("MaxSessions 1")
     fleet = server.fleet()
     with transport(fleet) as carrier:
@@ -690,7 +694,7 @@ def test_with_max_sessions_1(make_sshd: Callable[..., Sshd]) -> None:
 
 
 @lab
-def test_a_server_that_starts_no_commands(make_sshd: Callable[..., Sshd]) -> None:
+def test_a_server_that_refuses_sessions_is_retried_and_then_unreachable(make_sshd: Callable[..., Sshd]) -> None:
     slept: list[float] = []
     fleet = make_sshd("MaxSessions 0").fleet()
     with (
@@ -703,7 +707,7 @@ def test_a_server_that_starts_no_commands(make_sshd: Callable[..., Sshd]) -> Non
 
 @lab
 @pytest.mark.parametrize("sudo", [False, True])
-def test_a_forced_command(make_sshd: Callable[..., Sshd], sudo: bool) -> None:
+def test_a_forced_command_is_not_mistaken_for_a_shell(make_sshd: Callable[..., Sshd], sudo: bool) -> None:
     """It must not be taken for a shell that ran something."""
     fleet = make_sshd("ForceCommand echo no shell for you").fleet(sudo=sudo)
     error = refusal(fleet, SudoFailed if sudo else LoginFailed)
@@ -714,7 +718,7 @@ def test_a_forced_command(make_sshd: Callable[..., Sshd], sudo: bool) -> None:
 
 
 @lab
-def test_upload_and_download(sshd: Sshd, tmp_path: Path) -> None:
+def test_uploads_and_downloads_arrive_intact_with_progress(sshd: Sshd, tmp_path: Path) -> None:
     payload = os.urandom(3_000_001)
     fleet = sshd.fleet()
     sent: list[int] = []
@@ -732,7 +736,7 @@ def test_upload_and_download(sshd: Sshd, tmp_path: Path) -> None:
 
 
 @lab
-def test_an_upload_that_the_command_does_not_read(sshd: Sshd) -> None:
+def test_an_unread_upload_returns_the_commands_error(sshd: Sshd) -> None:
     fleet = sshd.fleet()
     with transport(fleet) as carrier:
         result = carrier.upload(
@@ -760,7 +764,7 @@ def test_a_source_that_fails_drops_the_connection(sshd: Sshd) -> None:
 
 @lab
 @pytest.mark.parametrize("per_host", [False, True])
-def test_through_a_gateway(make_sshd: Callable[..., Sshd], per_host: bool) -> None:
+def test_commands_run_through_a_gateway(make_sshd: Callable[..., Sshd], per_host: bool) -> None:
     gateway, node = make_sshd(), make_sshd()
     # The gateway has a login of its own; both keys are good for it.
     gateway.authorize(node.login_key)
@@ -801,7 +805,7 @@ def test_the_gateways_host_key_is_checked_as_strictly(make_sshd: Callable[..., S
 
 
 @lab
-def test_a_gateway_that_is_down_or_forbids_forwarding(make_sshd: Callable[..., Sshd]) -> None:
+def test_a_gateway_that_is_down_or_forbids_forwarding_is_named(make_sshd: Callable[..., Sshd]) -> None:
     gateway, node = make_sshd("AllowTcpForwarding no"), make_sshd()
     gateway.authorize(node.login_key)
     known = node.known_line() + gateway.known_line()
@@ -812,7 +816,7 @@ def test_a_gateway_that_is_down_or_forbids_forwarding(make_sshd: Callable[..., S
 
 
 @lab
-def test_a_host_that_is_silent_behind_the_gateway(make_sshd: Callable[..., Sshd]) -> None:
+def test_a_silent_host_behind_a_gateway_is_unreachable(make_sshd: Callable[..., Sshd]) -> None:
     gateway = make_sshd()
     with socket.create_server(("127.0.0.1", 0)) as server:
         fleet = gateway.fleet(
@@ -849,7 +853,7 @@ def test_our_standard_input_is_not_read(sshd: Sshd) -> None:
 
 
 @lab
-def test_nothing_global_is_changed(sshd: Sshd) -> None:
+def test_paramikos_global_settings_are_unchanged(sshd: Sshd) -> None:
     before = (paramiko.packet.Packetizer.REKEY_BYTES, paramiko.Transport._preferred_ciphers)
     fleet = sshd.fleet()
     with transport(fleet) as carrier:

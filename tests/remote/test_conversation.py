@@ -88,7 +88,7 @@ def talk(wire: FakeWire, *commands: Command, **more: Any) -> list[Result]:
     return held.run()
 
 
-def test_both_streams_are_taken_apart() -> None:
+def test_stdout_and_stderr_are_returned_separately() -> None:
     wire = FakeWire([(1, b"welcome\n"), *mark(0)], [(1, b"hello\n"), (2, b"oops")], mark(1, 3))
     [result] = talk(wire)
     assert (result.exit_code, result.stdout, result.stderr) == (3, b"hello\n", b"oops")
@@ -103,12 +103,12 @@ def test_a_command_ends_when_both_of_its_streams_have(first: int) -> None:
     assert (result.stdout, result.stderr)[other - 1] == b"late"
 
 
-def test_one_stream_alone_never_ends_it() -> None:
+def test_a_command_with_only_one_finished_stream_has_an_unknown_outcome() -> None:
     with pytest.raises(OutcomeUnknown):
         talk(FakeWire(mark(0), mark(1, streams=[1])))
 
 
-def test_a_node_that_gives_no_sign_of_life_is_dead_long_before_the_commands_own_end() -> None:
+def test_a_missing_keepalive_fails_before_the_commands_timeout() -> None:
     wire = FakeWire(mark(0), alive=False)
     with pytest.raises(OutcomeUnknown, match="no keepalive for") as caught:
         talk(wire, Command("long", "sleep 3600", timeout=3600, shown="a page\nof script"))
@@ -117,14 +117,14 @@ def test_a_node_that_gives_no_sign_of_life_is_dead_long_before_the_commands_own_
     assert NO_SIGN < wire.now < NO_SIGN + 5
 
 
-def test_one_that_is_silent_and_alive_has_the_commands_time() -> None:
+def test_a_silent_node_with_keepalives_gets_the_full_timeout() -> None:
     wire = FakeWire(mark(0))
     with pytest.raises(OutcomeUnknown, match="no response for"):
         talk(wire, Command("long", "sleep 3600", timeout=200))
     assert 200 + KILL_GRACE < wire.now < 200 + KILL_GRACE + SILENCE + 5
 
 
-def test_nothing_was_run_where_the_script_was_not_sent() -> None:
+def test_an_unsent_script_is_reported_as_not_run() -> None:
     class Stuck(FakeWire):
         def write(self, data: bytes | memoryview) -> int:
             return 0
@@ -133,7 +133,7 @@ def test_nothing_was_run_where_the_script_was_not_sent() -> None:
         talk(Stuck(alive=False))
 
 
-def test_a_sudo_that_hangs_is_told_apart() -> None:
+def test_a_hanging_sudo_has_its_own_error() -> None:
     with pytest.raises(SudoHangs):
         talk(FakeWire(), shell=SUDO)
 
@@ -148,19 +148,19 @@ class TestEngine:
         wire.status_code = status
         return wire
 
-    def test_it_gives_no_shell(self) -> None:
+    def test_a_docker_root_shell_that_fails_to_start_is_a_login_error(self) -> None:
         wire = self.ended([(2, b"docker: Cannot connect to the Docker daemon")], status=125)
         with pytest.raises(LoginFailed, match="through `docker run` failed: docker: Cannot connect") as caught:
             talk(wire, shell=self.SHELL, user="op")
         assert "systemctl start docker" in str(caught.value.hint)
 
-    def test_it_is_stopped_in_the_middle(self) -> None:
+    def test_a_docker_root_shell_that_exits_midway_is_an_unknown_outcome(self) -> None:
         with pytest.raises(
             OutcomeUnknown, match=r"`docker` container that provided the root shell exited \(exit code 143\)"
         ):
             talk(self.ended(mark(0), [], status=143), shell=self.SHELL)
 
-    def test_it_hangs(self) -> None:
+    def test_a_hanging_docker_root_shell_is_not_blamed_on_sudo(self) -> None:
         with pytest.raises(OutcomeUnknown, match="for `docker run` to give op a root shell") as caught:
             talk(FakeWire(), shell=self.SHELL, user="op")
         assert not isinstance(caught.value, SudoHangs)
@@ -169,41 +169,41 @@ class TestEngine:
 class TestBounds:
     """However a node goes on sending, it is left within bounded time and with bounded memory."""
 
-    def test_a_dot_every_few_seconds_is_not_waited_for_without_end(self) -> None:
+    def test_trickling_output_does_not_extend_the_timeout_forever(self) -> None:
         wire = FakeWire(mark(0), then=[(1, b".")], step=3.0)
         with pytest.raises(TooMuch, match="dots was still printing after"):
             talk(wire, Command("dots", "", timeout=20))
         assert wire.now <= 20 + KILL_GRACE + OVERTIME + 6
 
-    def test_a_command_that_is_late_may_still_be_sending(self) -> None:
+    def test_output_still_arriving_after_the_timeout_is_received(self) -> None:
         slow = [[(1, b"x" * 1000)] for _ in range(40)]
         [result] = talk(FakeWire(mark(0), *slow, mark(1)), Command("slow", "", timeout=10))
         assert len(result.stdout) == 40_000
 
-    def test_a_login_that_prints_for_ever(self) -> None:
+    def test_endless_login_output_hits_the_time_limit(self) -> None:
         wire = FakeWire(then=[(1, b"welcome\n")], step=2.0)
         with pytest.raises(TooMuch, match="the login shell printed for"):
             talk(wire, start_limit=10.0)
         assert wire.now <= 10 + OVERTIME + 4
 
-    def test_a_login_that_prints_much(self) -> None:
+    def test_excessive_login_output_hits_the_size_limit(self) -> None:
         wire = FakeWire(then=[(2, b"y\n" * 100_000)], step=0.0)
         with pytest.raises(TooMuch, match="the login shell printed more than"):
             talk(wire)
 
     @pytest.mark.parametrize("stream", [1, 2])
-    def test_a_command_that_prints_much(self, stream: int) -> None:
+    def test_excessive_command_output_hits_the_size_limit(self, stream: int) -> None:
         wire = FakeWire(mark(0), then=[(stream, bytes(1000))], step=0.0)
         with pytest.raises(TooMuch, match="much printed more than 5,000 bytes") as caught:
             talk(wire, Command("much", "", most=5000))
         assert caught.value.host == "etcd1"
 
-    def test_just_as_much_as_may_be(self) -> None:
+    def test_output_exactly_at_the_size_limit_is_accepted(self) -> None:
         two = [Command("first", "", most=3000), Command("second", "", most=3000)]
         results = talk(FakeWire(mark(0), [(1, bytes(3000))], mark(1), [(1, bytes(3000))], mark(2)), *two)
         assert [len(result.stdout) for result in results] == [3000, 3000], "each has its own bound"
 
-    def test_the_bound_holds_for_what_goes_into_a_file_too(self) -> None:
+    def test_the_size_limit_also_applies_to_downloads(self) -> None:
         import io
 
         sink = io.BytesIO()
@@ -211,7 +211,7 @@ class TestBounds:
             talk(FakeWire(mark(0), then=[(1, bytes(1000))], step=0.0), Command("fetch", "", most=5000), sink=sink)
         assert len(sink.getvalue()) <= 5000
 
-    def test_one_that_sends_without_a_pause_is_looked_at_all_the_same(self) -> None:
+    def test_continuous_output_still_hits_the_time_limit(self) -> None:
         """The wire never runs dry: the clock is looked at between two heaps."""
 
         class Endless(FakeWire):
@@ -237,6 +237,6 @@ class _Nowhere:
         return len(data)
 
 
-def test_a_connection_that_is_lost_says_what_is_certain() -> None:
+def test_a_lost_connection_says_that_the_command_may_have_run() -> None:
     with pytest.raises(OutcomeUnknown, match="may or may not have run"):
         talk(FakeWire(mark(0), end=True))

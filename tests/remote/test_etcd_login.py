@@ -45,14 +45,14 @@ def settings(tmp_path, table=""):
         ({"ETCDCTL_USER": "root:a"}, 'user = "ops"\npassword_file = "{}/password"', ("ops", "from-file")),
     ],
 )
-def test_the_sources(tmp_path, monkeypatch, environment, table, login):
+def test_the_etcd_login_is_read_from_each_supported_source(tmp_path, monkeypatch, environment, table, login):
     for name, value in environment.items():
         monkeypatch.setenv(name, value)
     etcd = settings(tmp_path, table)
     assert (etcd.user, read_password(etcd)) == login
 
 
-def test_a_terminal_is_asked(monkeypatch):
+def test_the_etcd_password_is_prompted_for_on_a_terminal(monkeypatch):
     monkeypatch.setattr("sys.stdin.isatty", lambda: True)
     monkeypatch.setattr("getpass.getpass", lambda prompt: "typed" if "user root" in prompt else "")
     assert read_password(EtcdSettings(user="root")) == "typed"
@@ -89,7 +89,7 @@ def with_docker(tmp_path, script):
 
 
 @pytest.mark.parametrize("runtime", KINDS)
-def test_the_login_is_a_variable_of_the_command_and_none_of_its_words(runtime):
+def test_the_etcd_login_is_passed_in_the_environment_and_not_as_an_argument(runtime):
     line = ctl_of(runtime).line(["member", "list"], under=("timeout", "5"))
     assert line.startswith('ETCDCTL_USER="$_etcd_login" timeout 5 ')
     assert line.count("ETCDCTL_USER=") == 1

@@ -48,7 +48,7 @@ class Server:
 # --- host keys: changed, of another kind, or unknown
 
 
-def test_the_same_kind_and_another_key_has_changed() -> None:
+def test_a_different_host_key_of_the_same_type_is_reported_as_changed() -> None:
     error = failures.unknown_key(target(), SHOWN, Trust(keys=(key("ssh-ed25519"), key("ssh-rsa"))))
     assert "has changed" in error.message
     assert "man-in-the-middle" in str(error.hint)
@@ -56,7 +56,7 @@ def test_the_same_kind_and_another_key_has_changed() -> None:
 
 
 @pytest.mark.parametrize("kind", ["ssh-rsa", "ecdsa-sha2-nistp256", "sk-ssh-ed25519@openssh.com"])
-def test_another_kind_of_key_is_no_change(kind: str) -> None:
+def test_a_host_key_of_another_type_is_not_reported_as_changed(kind: str) -> None:
     """It proves nothing: neither that it is the host, nor that somebody is in the middle; and no line is to be removed."""
     error = failures.unknown_key(target(), SHOWN, Trust(keys=(key(kind),)))
     assert "only keys of another type" in error.message
@@ -69,12 +69,12 @@ def test_another_kind_of_key_is_no_change(kind: str) -> None:
     assert SHOWN.fingerprint in str(error.hint)
 
 
-def test_another_kind_of_an_ecdsa_host() -> None:
+def test_the_hint_for_an_ecdsa_host_names_its_key_file() -> None:
     error = failures.unknown_key(target(), ShownKey("ecdsa-sha2-nistp256", "SHA256:x"), Trust(keys=(key("ssh-rsa"),)))
     assert "ssh_host_ecdsa_key.pub" in str(error.hint)
 
 
-def test_an_rsa_key_that_is_proven_with_sha1_alone() -> None:
+def test_a_sha1_only_rsa_host_key_suggests_the_openssh_client() -> None:
     """OpenSSH 6.6 to 7.1: the known key is right, and the library cannot check it."""
     trust = Trust(keys=(key("ssh-rsa"),))
     error = failures.unknown_key(target(), SHOWN, trust, ["ssh-rsa", "ssh-ed25519"])
@@ -85,13 +85,13 @@ def test_an_rsa_key_that_is_proven_with_sha1_alone() -> None:
     assert "SHA-1" not in newer.message
 
 
-def test_revoked_comes_before_all() -> None:
+def test_revocation_takes_precedence_over_other_host_key_errors() -> None:
     blob = b"shown"
     trust = Trust(keys=(HostKey("ssh-ed25519", blob, "/kh, line 1"),), revoked=(key("ssh-ed25519", blob, 9),))
     assert "is revoked (/kh, line 9)" in failures.unknown_key(target(), SHOWN, trust).message
 
 
-def test_a_key_that_nobody_knows() -> None:
+def test_an_unknown_host_key_is_reported_with_its_fingerprint() -> None:
     error = failures.unknown_key(target(), SHOWN, Trust())
     assert f"its host key ssh-ed25519 {SHOWN.fingerprint} is not in /kh" in error.message
 
@@ -112,7 +112,9 @@ def test_a_key_that_nobody_knows() -> None:
         ("SSH-2.0-dropbear_2016.74", b"ssh-rsa,ssh-ed25519", "dropbear_2016.74"),
     ],
 )
-def test_who_takes_rsa_with_sha1_alone(version: str, algorithms: bytes, only_sha1: str) -> None:
+def test_servers_that_accept_only_sha1_rsa_signatures_are_detected(
+    version: str, algorithms: bytes, only_sha1: str
+) -> None:
     extensions = {"server-sig-algs": algorithms} if algorithms else {}
     assert failures.signs_with_sha1_only(Server(version, extensions)) == only_sha1
 
@@ -127,7 +129,7 @@ def test_an_rsa_login_key_at_an_old_server_is_named() -> None:
     assert "SHA-1" not in str(failures.login_failed(target(), ["/k"]).hint)
 
 
-def test_keys_that_could_not_be_offered_are_told() -> None:
+def test_login_keys_that_could_not_be_offered_are_listed() -> None:
     error = failures.login_failed(target(), [], passed_over=["/k: there is no such file"])
     assert "Tried no keys; not offered: /k: there is no such file" in error.message
 
@@ -141,7 +143,7 @@ def test_keys_that_could_not_be_offered_are_told() -> None:
         ("no acceptable macs", "client_mac_algo_list", ["umac-64@openssh.com"], "MACs"),
     ],
 )
-def test_what_is_not_spoken_is_named(said: str, part: str, offer: list[str], line: str) -> None:
+def test_incompatible_algorithms_are_named(said: str, part: str, offer: list[str], line: str) -> None:
     server = Server("SSH-2.0-OpenSSH_6.6.1", offered={part: [*offer, "kex-strict-s-v00@openssh.com"]})
     error = failures.incompatible(target(), Exception(f"Incompatible ssh peer ({said})"), server)
     assert error.message.endswith(f"It offers {', '.join(offer)}")
@@ -150,7 +152,7 @@ def test_what_is_not_spoken_is_named(said: str, part: str, offer: list[str], lin
     assert 'client = "openssh"' in str(error.hint)
 
 
-def test_a_servers_name_cannot_paint_the_terminal() -> None:
+def test_a_server_banner_cannot_inject_terminal_escapes() -> None:
     server = Server("SSH-2.0-\x1b[31mOpenSSH" + "x" * 500, offered={"kex_algo_list": ["a"]})
     message = failures.incompatible(target(), Exception("no acceptable kex"), server).message
     assert "\x1b" not in message
@@ -161,19 +163,19 @@ def test_a_servers_name_cannot_paint_the_terminal() -> None:
 
 
 @pytest.mark.parametrize("words", ["BindInterface eth1", "ProxyUseFdpass yes"])
-def test_what_we_cannot_do_is_refused_by_name(words: str) -> None:
+def test_an_option_that_paramiko_lacks_is_refused_by_name(words: str) -> None:
     with pytest.raises(InputError, match=words) as caught:
         failures.refuse_beyond_us(target(beyond_us=(words,)))
     assert 'client = "openssh"' in str(caught.value.hint)
 
 
-def test_a_token_of_pkcs11_is_said_where_no_key_was_accepted() -> None:
+def test_a_failed_login_with_a_pkcs11_provider_suggests_ssh_add() -> None:
     failures.refuse_beyond_us(target(beyond_us=("PKCS11Provider /lib/p.so",)))
     error = failures.login_failed(target(beyond_us=("PKCS11Provider /lib/p.so",)), [])
     assert "`ssh-add -s /lib/p.so`" in str(error.hint)
 
 
-def test_a_proxy_command_is_named_with_what_it_said() -> None:
+def test_a_failed_proxy_command_is_reported_with_its_output() -> None:
     error = failures.unreachable(target(proxy_command="nc h 1"), EOFError(), 5, "line one\nno route")
     assert "ProxyCommand failed to connect: no route" in error.message
     assert "`nc h 1 </dev/null`" in str(error.hint)
@@ -209,7 +211,7 @@ def test_only_a_key_that_is_known_is_accepted(known: str) -> None:
 
 @pytest.mark.skipif(not find_client(), reason="needs the ssh client")
 @pytest.mark.parametrize("line", ["BindInterface lo", "ProxyUseFdpass yes"])
-def test_what_we_cannot_do_is_refused_before_anything_is_connected_to(tmp_path: Path, line: str) -> None:
+def test_an_unsupported_option_is_refused_before_connecting(tmp_path: Path, line: str) -> None:
     (tmp_path / "config").write_text(f"Host gate\n  {line}\n")
     for gateway in (None, "gate"):
         fleet = Fleet("t", (Host("etcd1", "127.0.0.1" if gateway else "gate", gateway=gateway),))

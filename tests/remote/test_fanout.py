@@ -13,7 +13,7 @@ from fleetrecover.remote import fan_out
 HOSTS = [Host(f"etcd{n}", f"10.0.0.{n}") for n in range(1, 6)]
 
 
-def test_a_failing_host_is_a_value_beside_the_others() -> None:
+def test_one_hosts_error_is_returned_beside_the_other_results() -> None:
     def work(host: Host) -> str:
         if host.name == "etcd2":
             raise Unreachable(host.name, "refused")
@@ -46,7 +46,7 @@ def test_no_more_workers_than_asked_for() -> None:
     assert most <= 2
 
 
-def test_a_fault_of_ours_is_raised_after_all_have_ended() -> None:
+def test_an_internal_error_is_raised_after_all_hosts_finish() -> None:
     ended = []
 
     def work(host: Host) -> None:
@@ -59,7 +59,7 @@ def test_a_fault_of_ours_is_raised_after_all_have_ended() -> None:
     assert sorted(ended) == ["etcd2", "etcd3", "etcd4", "etcd5"]
 
 
-def test_a_host_that_does_not_end_is_unknown_and_holds_up_nobody() -> None:
+def test_a_hanging_host_has_an_unknown_outcome_and_blocks_no_other() -> None:
     release = threading.Event()
     outcome = fan_out(HOSTS[:2], lambda host: host.name == "etcd1" or release.wait(60), timeout=0.2)
     release.set()
@@ -67,7 +67,7 @@ def test_a_host_that_does_not_end_is_unknown_and_holds_up_nobody() -> None:
     assert isinstance(outcome["etcd2"], OutcomeUnknown)
 
 
-def test_what_no_worker_has_begun_is_not_begun_after_the_timeout() -> None:
+def test_queued_work_is_not_started_after_the_timeout() -> None:
     begun: list[str] = []
     release = threading.Event()
 
@@ -81,11 +81,11 @@ def test_what_no_worker_has_begun_is_not_begun_after_the_timeout() -> None:
     assert begun == ["etcd1"]
 
 
-def test_no_hosts() -> None:
+def test_no_hosts_give_an_empty_result() -> None:
     assert fan_out([], lambda host: 1) == {}
 
 
-def test_ctrl_c_ends_it_at_once_and_the_program_too() -> None:
+def test_ctrl_c_exits_without_waiting_for_worker_threads() -> None:
     """The threads that still run do not hold up the end of the program."""
     code = (
         "import _thread, signal, threading, sys\nsignal.signal(signal.SIGINT, signal.default_int_handler)\n"

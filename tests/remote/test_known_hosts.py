@@ -63,7 +63,7 @@ def trust(text: str, host: str, port: int = 22) -> Trust:
     ],
     ids=lambda value: "hashed" if str(value).startswith("|1|") else str(value),  # the salt is another each time
 )
-def test_names(names: str, host: str, port: int, accepted: bool) -> None:
+def test_host_patterns_are_matched_by_name_and_port(names: str, host: str, port: int, accepted: bool) -> None:
     assert trust(line(names, 1), host, port).accepts(blob(1)) is accepted
 
 
@@ -71,7 +71,7 @@ def test_another_key_is_not_accepted() -> None:
     assert not trust(line("etcd1", 1), "etcd1").accepts(blob(2))
 
 
-def test_a_port_with_keys_of_its_own_does_not_take_the_bare_names() -> None:
+def test_keys_listed_for_a_port_override_those_of_the_bare_hostname() -> None:
     text = line("etcd1", 1) + line("[etcd1]:2222", 2)
     assert trust(text, "etcd1", 2222).accepts(blob(2))
     assert not trust(text, "etcd1", 2222).accepts(blob(1))
@@ -115,7 +115,7 @@ BROKEN = [
 
 
 @pytest.mark.parametrize("text", BROKEN)
-def test_a_line_that_cannot_be_read_proves_nothing(text: str) -> None:
+def test_a_malformed_line_is_ignored(text: str) -> None:
     assert trust(text, "etcd1") == Trust()
 
 
@@ -125,13 +125,13 @@ def test_files_that_are_not_there_are_empty(tmp_path: Path) -> None:
     assert known.trust("etcd1", 22).accepts(blob(1))
 
 
-def test_the_kinds_that_are_known_come_first_in_the_files_order() -> None:
+def test_known_key_types_are_listed_in_file_order() -> None:
     text = line("e", 1, kind="ssh-rsa") + line("e", 1, kind="ssh-ed25519") + line("e", 2, kind="ssh-rsa")
     assert trust(text, "e").kinds == ("ssh-rsa", "ssh-ed25519")
 
 
 @pytest.mark.skipif(shutil.which("ssh-keygen") is None, reason="needs ssh-keygen")
-def test_openssh_agrees(tmp_path: Path) -> None:
+def test_hashed_names_and_fingerprints_match_ssh_keygen(tmp_path: Path) -> None:
     """What ssh-keygen has hashed is found here; its fingerprint is ours."""
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", tmp_path / "key"], check=True)
     kind, encoded, *_ = (tmp_path / "key.pub").read_text().split()
@@ -218,7 +218,7 @@ AS_PEOPLE_HAVE_IT = "".join(
         ("bom.example.net", 22, False),  # as for ssh: the mark is part of the name
     ],
 )
-def test_a_file_as_people_have_it(host: str, port: int, reached: bool) -> None:
+def test_realistic_known_hosts_files_accept_the_right_hosts(host: str, port: int, reached: bool) -> None:
     """One host has all of these keys: ed25519, RSA and ECDSA."""
     found = trust(AS_PEOPLE_HAVE_IT, host, port)
     shown = (blob(1), blob(2, R), blob(3, C)) if host != "10.9.0.8" else (blob(8),)

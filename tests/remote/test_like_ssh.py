@@ -354,7 +354,7 @@ def we_get_in(carrier: Carrier, fleet: Fleet) -> str:
 
 @pytest.mark.sampled(first=4)
 @pytest.mark.parametrize("case", CASES, ids=[case.__name__ for case in CASES])
-def test_where_ssh_gets_in_we_get_in(
+def test_both_transports_log_in_exactly_when_ssh_does(
     place: Place, monkeypatch: pytest.MonkeyPatch, case: Callable[[Place], tuple[str, bool]]
 ) -> None:
     monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
@@ -373,7 +373,7 @@ def test_where_ssh_gets_in_we_get_in(
 # --- what the inventory says, before all that
 
 
-def test_a_gateway_with_a_key_of_its_own(place: Place) -> None:
+def test_a_gateway_can_use_its_own_key(place: Place) -> None:
     own, other = place.key("own"), place.key("other", authorize=False)
     place.jump.authorize(other)
     known = place.known()
@@ -394,7 +394,7 @@ def test_a_gateway_with_a_key_of_its_own(place: Place) -> None:
         assert said.startswith("LoginFailed: node: its gateway 127.0.0.1: "), said
 
 
-def test_the_inventory_counts_in_match_and_tokens(place: Place) -> None:
+def test_inventory_values_apply_to_match_blocks_and_tokens(place: Place) -> None:
     place.key("id_root")
     config = place.directory / "config"
     config.write_text(
@@ -404,7 +404,7 @@ def test_the_inventory_counts_in_match_and_tokens(place: Place) -> None:
     assert we_get_in(SshTransport(fleet, settings=TargetResolver(fleet, config=str(config))), fleet) == "in"
 
 
-def test_a_certificate_of_the_host_is_for_ssh_alone(place: Place, tmp_path: Path) -> None:
+def test_host_certificates_work_only_with_the_openssh_client(place: Place, tmp_path: Path) -> None:
     """Paramiko cannot check them, and says so; the openssh client can."""
     key = place.key("k")
     known = tmp_path / "known"

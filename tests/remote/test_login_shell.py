@@ -38,7 +38,7 @@ def shells(node: Node, user: str = "op", *, sudo: bool = False, **etcd: str) -> 
     return lambda: found.of(HOST)
 
 
-def test_a_login_of_the_docker_group_is_root_through_the_engine_and_asked_once() -> None:
+def test_a_docker_group_login_becomes_root_through_docker_and_is_probed_once() -> None:
     node = Node()
     shell = shells(node)
     assert shell().engine == "docker"
@@ -56,27 +56,27 @@ def test_a_login_of_the_docker_group_is_root_through_the_engine_and_asked_once()
         ({"cli": "/usr/bin/podman"}, PLAIN),
     ],
 )
-def test_who_is_not_asked(more: dict[str, str], wanted: LoginShell) -> None:
+def test_root_access_is_not_probed_if_the_settings_decide_the_shell(more: dict[str, str], wanted: LoginShell) -> None:
     node = Node()
     assert shells(node, **more)() == wanted  # type: ignore[arg-type]
     assert node.asked == []
 
 
-def test_a_login_of_another_name_may_be_root() -> None:
+def test_a_root_user_with_another_name_gets_a_plain_shell() -> None:
     node = Node(b"root=1\n")
     shell = shells(node, "toor")
     assert shell() == shell() == PLAIN
     assert node.asked == ["engine-offer"]
 
 
-def test_what_is_missing_goes_along_and_is_asked_once() -> None:
+def test_a_missing_nsenter_is_recorded_in_the_shell_and_probed_once() -> None:
     node = Node(b"problem=nsenter\n")
     shell = shells(node)
     assert "no nsenter" in shell().words[1]
     assert (shell().by, node.asked) == ("", ["engine-offer"])
 
 
-def test_an_engine_that_is_down_is_asked_again() -> None:
+def test_a_stopped_docker_is_probed_again() -> None:
     node = Node(b"problem=engine\n")
     shell = shells(node)
     assert shell().engine == ""
@@ -85,18 +85,18 @@ def test_an_engine_that_is_down_is_asked_again() -> None:
 
 
 @pytest.mark.parametrize("root", [b"", LoginFailed("etcd1", "authorization denied by plugin"), b"root=0\n"])
-def test_an_engine_that_gives_no_root(root: Answer) -> None:
+def test_a_docker_that_grants_no_root_leaves_a_plain_shell_with_the_reason(root: Answer) -> None:
     """Rootless, or with a plugin that refuses: the login stays as it is, and why is said with what is forbidden to it."""
     shell = shells(Node(root=root))()
     assert shell.by == ""
     assert ("denied by plugin" if isinstance(root, Exception) else "is not root on the host") in shell.words[1]
 
 
-def test_a_node_that_is_lost_meanwhile_is_not_one_without_an_engine() -> None:
+def test_a_node_lost_during_the_root_probe_is_unreachable() -> None:
     with pytest.raises(Unreachable):
         shells(Node(root=Unreachable("etcd1", "gone")))()
 
 
-def test_an_odd_answer_is_told_as_one() -> None:
+def test_a_malformed_root_probe_response_names_the_node() -> None:
     with pytest.raises(OddAnswer, match="etcd1"):
         shells(Node(b"image=;rm\n"))()

@@ -62,7 +62,7 @@ def first(argv: list[str], keyword: str) -> str:
 # --- command lines
 
 
-def test_a_master_is_strict_before_the_configuration_is_read() -> None:
+def test_strict_options_of_the_control_master_override_the_ssh_config() -> None:
     argv = master_argv("ssh", "/cfg", target(), Path("/d/0"), "", 10)
     assert argv[:5] == ["ssh", "-F", "/cfg", "-N", "-T"]
     assert argv[-6:] == ["-l", "root", "-p", "22", "--", "etcd1"]
@@ -90,7 +90,7 @@ def test_a_master_is_strict_before_the_configuration_is_read() -> None:
     assert not any(each.startswith(("IdentityFile", "UserKnownHostsFile")) for each in options(argv))
 
 
-def test_what_the_inventory_says_comes_first() -> None:
+def test_inventory_settings_override_the_ssh_config() -> None:
     found = target(keys=(Path("/k y"),), own_keys=True, must_load=True, own_known_hosts=True)
     argv = master_argv("ssh", None, found, Path("/d/0"), "", 10)
     assert "-F" not in argv
@@ -116,7 +116,7 @@ def test_a_session_can_make_no_connection_of_its_own() -> None:
     assert forward[-2:] == ["--", "10.0.0.1"]
 
 
-def test_the_sockets_are_ours_alone_and_their_paths_short(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_control_sockets_are_private_and_have_short_paths(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for base in (tmp_path, tmp_path / ("d" * 100)):
         base.mkdir(exist_ok=True)
         monkeypatch.setattr("tempfile.tempdir", str(base))
@@ -126,13 +126,13 @@ def test_the_sockets_are_ours_alone_and_their_paths_short(tmp_path: Path, monkey
         found.rmdir()
 
 
-def test_without_a_client_it_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_missing_ssh_client_is_an_input_error(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", "/nonexistent")
     with pytest.raises(InputError, match="no `ssh` on this machine"):
         open_transport(Fleet("t", (Host("a", "b"),), SshSettings(client="openssh")))
 
 
-def test_the_inventory_chooses(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_inventory_selects_the_ssh_client(monkeypatch: pytest.MonkeyPatch) -> None:
     hosts = (Host("a", "b"),)
     assert isinstance(open_transport(Fleet("t", hosts)), SshTransport)
     if find_client():
@@ -159,7 +159,7 @@ def test_the_inventory_chooses(monkeypatch: pytest.MonkeyPatch) -> None:
         ("kex_exchange_identification: read: Connection reset by peer", Unreachable, "Connection reset by peer"),
     ],
 )
-def test_what_ssh_says_is_told_by_kind(said: str, kind: type[RemoteError], words: str) -> None:
+def test_ssh_messages_are_mapped_to_error_types(said: str, kind: type[RemoteError], words: str) -> None:
     error = explain(target(), said, 10)
     assert type(error) is kind
     assert words in error.message
@@ -189,7 +189,7 @@ def carrier(sshd: Sshd) -> Iterator[tuple[OpenSshTransport, Fleet]]:
 
 @lab
 @needs_client
-def test_nothing_is_left_behind(sshd: Sshd) -> None:
+def test_closing_leaves_no_socket_or_process(sshd: Sshd) -> None:
     fleet = sshd.fleet()
     with OpenSshTransport(fleet, settings=TargetResolver(fleet, config="none")) as carrier:
         carrier.batch(fleet.hosts[0], [HELLO])
@@ -202,7 +202,7 @@ def test_nothing_is_left_behind(sshd: Sshd) -> None:
 
 @lab
 @needs_client
-def test_the_connection_ends_with_us_even_if_we_are_killed(sshd: Sshd) -> None:
+def test_the_control_master_exits_when_the_program_is_killed(sshd: Sshd) -> None:
     fleet = sshd.fleet()
     code = (
         "import sys, time\n"
@@ -258,7 +258,7 @@ def test_a_server_that_freezes_is_noticed(
 
 @lab
 @needs_client
-def test_one_host_that_is_silent_holds_up_nobody(sshd: Sshd) -> None:
+def test_a_silent_host_does_not_block_the_others(sshd: Sshd) -> None:
     fleet = sshd.fleet(names=("a", "b"), connect_timeout=2.0)
     with socket.create_server(("127.0.0.1", 0)) as server:
         hosts = [*fleet.hosts, Host("silent", "127.0.0.1", port=server.getsockname()[1])]
@@ -270,7 +270,7 @@ def test_one_host_that_is_silent_holds_up_nobody(sshd: Sshd) -> None:
 
 @lab
 @needs_client
-def test_known_hosts_that_cannot_be_read(sshd: Sshd, tmp_path: Path) -> None:
+def test_an_unreadable_known_hosts_file_is_reported(sshd: Sshd, tmp_path: Path) -> None:
     fleet = sshd.fleet(known_hosts=tmp_path)
     with (
         OpenSshTransport(fleet, settings=TargetResolver(fleet, config="none")) as carrier,
@@ -314,7 +314,9 @@ def old_server(make_sshd: Callable[..., Sshd], tmp_path: Path, lines: tuple[str,
 
 @lab
 @needs_client
-def test_openssh_6_6_by_ssh_itself(make_sshd: Callable[..., Sshd], tmp_path: Path) -> None:
+def test_openssh_6_6_algorithms_need_the_openssh_client_and_an_option(
+    make_sshd: Callable[..., Sshd], tmp_path: Path
+) -> None:
     _, fleet = old_server(make_sshd, tmp_path, OLD_66)
     config = tmp_path / "config"
     config.write_text(ASKED_FOR)
@@ -353,7 +355,9 @@ AS_5_3_CAME = (
 @lab
 @needs_client
 @pytest.mark.parametrize("lines", [AS_6_6_CAME, AS_5_3_CAME], ids=["6.6", "5.3, but for its keys"])
-def test_what_the_library_still_speaks_with_old_servers(make_sshd: Callable[..., Sshd], lines: tuple[str, ...]) -> None:
+def test_paramiko_connects_to_old_servers_with_ed25519_keys(
+    make_sshd: Callable[..., Sshd], lines: tuple[str, ...]
+) -> None:
     """As docs/ssh.md says: their key exchange, ciphers and MACs are spoken; with ed25519 keys all is well."""
     server = make_sshd(*lines)
     fleet = server.fleet()
@@ -363,7 +367,7 @@ def test_what_the_library_still_speaks_with_old_servers(make_sshd: Callable[...,
 
 @lab
 @needs_client
-def test_openssh_7_4_by_both(make_sshd: Callable[..., Sshd], tmp_path: Path) -> None:
+def test_both_clients_connect_to_openssh_7_4(make_sshd: Callable[..., Sshd], tmp_path: Path) -> None:
     _, fleet = old_server(make_sshd, tmp_path, OLD_74)
     config = tmp_path / "config"
     config.write_text("Host old\n HostName 127.0.0.1\n")

@@ -384,7 +384,7 @@ def test_a_sudo_without_a_password_gets_none(connect, make_sshd):
     assert operator.questions == []
 
 
-def test_a_user_who_may_not_use_sudo_is_told_the_rule(connect, make_sshd):
+def test_a_user_without_sudo_is_shown_the_sudoers_rule(connect, make_sshd):
     server, operator = make_sshd(*BY_PASSWORD, password=RIGHT, sudoers=""), Operator(RIGHT)
     with connect([server], operator, sudo=True) as (hosts, transport):
         [error] = users(hosts, transport)

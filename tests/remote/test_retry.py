@@ -73,7 +73,7 @@ def test_a_read_is_not_repeated_for_ever() -> None:
     assert work.calls == READ_POLICY.tries.attempts
 
 
-def test_the_total_time_bounds_it_too() -> None:
+def test_retries_stop_at_the_total_time_limit() -> None:
     clock = Clock()
 
     def work() -> None:
@@ -95,7 +95,7 @@ def test_the_total_time_bounds_it_too() -> None:
         KeyboardInterrupt(),
     ],
 )
-def test_what_will_not_get_better_is_not_repeated(error: BaseException) -> None:
+def test_a_permanent_error_is_not_retried(error: BaseException) -> None:
     clock = Clock()
     work = Failing(error)
     with pytest.raises(type(error)):
@@ -128,7 +128,7 @@ def test_member_add_gives_up_after_a_minute_and_a_half() -> None:
     assert clock.now == pytest.approx(1090, abs=0.2)
 
 
-def test_waiting_until_it_is_so() -> None:
+def test_a_wait_polls_until_its_condition_holds() -> None:
     clock = Clock()
     states = iter([None, False, "", Unreachable("a", "rebooting")])
     shown: list[str] = []
@@ -147,7 +147,7 @@ def test_waiting_until_it_is_so() -> None:
     assert clock.slept == [1.0] * 3
 
 
-def test_waiting_ends_and_says_what_was_seen_last() -> None:
+def test_a_timed_out_wait_reports_the_last_state() -> None:
     clock = Clock()
     with pytest.raises(
         WaitTimeout, match="etcd1: timed out after 5 s waiting for a leader; last seen: 1 of 3 voters"
@@ -180,7 +180,7 @@ def test_a_node_that_sends_too_much_is_not_asked_for_it_again(policy: Policy) ->
     assert work.calls == 1
 
 
-def test_a_look_is_repeated_where_the_connection_was_lost_and_not_where_sudo_hangs() -> None:
+def test_a_probe_is_retried_after_a_lost_connection_but_not_after_a_hanging_sudo() -> None:
     clock, work = Clock(), Failing(OutcomeUnknown("a", "dropped"))
     assert LOOK_POLICY.with_sleep(clock.sleep, clock).run(work) == "done"
     with pytest.raises(SudoHangs):

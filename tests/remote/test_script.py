@@ -135,7 +135,7 @@ def test_each_command_has_its_own_code_and_output(shell: Shell) -> None:
 
 
 @pytest.mark.long
-def test_what_a_login_has_started_outlives_the_alarm(shell: Shell) -> None:
+def test_a_timeout_spares_processes_started_by_the_login(shell: Shell) -> None:
     """A recorder of the session, say: it is in the shell's process group, and none of ours."""
     kept = Kept(shell, f"sleep 4709 >/dev/null 2>&1 &\nrecorder=$!\n{OPENING}")
     assert kept.run(Command("slow", "(sleep 4710 &); sleep 4710 8<&-", timeout=1))[0][0] == TIMED_OUT
@@ -145,14 +145,14 @@ def test_what_a_login_has_started_outlives_the_alarm(shell: Shell) -> None:
     kept.end()
 
 
-def test_only_a_read_has_no_process_number_of_its_own(shell: Shell) -> None:
+def test_only_read_commands_share_the_shells_pid(shell: Shell) -> None:
     script = opened(batch_script(shell.named(["echo $$"] * 2)))
     cutter = Cutter(script.nonce)
     cutter.feed(shell.start().communicate(script.text)[0])
     assert len({*cutter.pieces}) == (1 if shell.in_place else 2)
 
 
-def test_nothing_of_a_command_reaches_the_next(shell: Shell) -> None:
+def test_shell_state_does_not_leak_into_the_next_command(shell: Shell) -> None:
     _, out, _ = run(
         shell, "cd /; x=1; set -f; exec >/dev/null", "echo ${x:-unset} *s*tem-nothing", "set -e; false; echo no"
     )
@@ -197,7 +197,7 @@ def test_scripts_are_passed_on_unchanged(shell: Shell, script: str, wanted: byte
     assert run(shell, script)[:2] == ([0], [wanted])
 
 
-def test_a_script_longer_than_a_pipe_holds(shell: Shell) -> None:
+def test_a_script_larger_than_the_pipe_buffer_runs(shell: Shell) -> None:
     assert run(shell, f": {'x' * 300_000}\necho done")[1] == [b"done\n"]
 
 
@@ -211,7 +211,7 @@ def test_a_script_longer_than_a_pipe_holds(shell: Shell) -> None:
         "sh -c 'sleep 4711; true'; true",
     ],
 )
-def test_the_alarm_ends_the_whole_group(shell: Shell, script: str) -> None:
+def test_a_timeout_kills_the_process_group(shell: Shell, script: str) -> None:
     codes, out, _ = run(shell, Command("slow", script, timeout=1), "echo after")
     assert codes == [TIMED_OUT, 0]
     assert out[1] == b"after\n"
@@ -220,25 +220,25 @@ def test_the_alarm_ends_the_whole_group(shell: Shell, script: str) -> None:
 
 
 @pytest.mark.sampled(first=0, every=6)
-def test_what_ignores_the_alarm_is_killed(shell: Shell) -> None:
+def test_a_command_that_ignores_sigterm_is_killed(shell: Shell) -> None:
     codes, _, _ = run(shell, Command("stubborn", 'trap "" TERM; sleep 4712; sleep 4712', timeout=1))
     assert codes == [TIMED_OUT]
     assert left("sleep 4712", shell) == []
 
 
 @pytest.mark.sampled(first=0)
-def test_children_that_ignore_the_alarm_are_killed_with_it(shell: Shell) -> None:
+def test_children_that_ignore_sigterm_are_killed(shell: Shell) -> None:
     codes, _, _ = run(shell, Command("stubborn child", '(trap "" TERM; sleep 4713) & wait', timeout=1))
     assert codes == [TIMED_OUT]
     assert left("sleep 4713", shell) == []
 
 
-def test_no_clock_is_left_behind(shell: Shell) -> None:
+def test_no_timer_process_is_left_behind(shell: Shell) -> None:
     run(shell, *[Command("quick", "true", timeout=4714)] * 20)
     assert left("4714", shell) == []
 
 
-def test_an_exit_code_124_of_its_own_is_no_alarm(shell: Shell) -> None:
+def test_a_commands_own_exit_code_124_does_not_stop_the_batch(shell: Shell) -> None:
     assert run(shell, "exit 124", "echo after")[1] == [b"", b"after\n"]
 
 
@@ -285,7 +285,7 @@ def test_a_login_shells_noise_is_thrown_away() -> None:
     pieces=st.lists(st.binary(max_size=200), min_size=1, max_size=4),
     sizes=st.lists(st.integers(1, 60), min_size=1, max_size=50),
 )
-def test_the_stream_may_be_torn_anywhere(pieces: list[bytes], sizes: list[int]) -> None:
+def test_output_is_parsed_however_the_stream_is_chunked(pieces: list[bytes], sizes: list[int]) -> None:
     nonce = b"0123456789abcdef0123456789abcdef"
     stream = nonce + b" 0 0\n" + b"".join(p + nonce + b" %d %d\n" % (i, i + 2) for i, p in enumerate(pieces, 1))
     cutter = Cutter(nonce)
@@ -375,7 +375,7 @@ def test_a_shell_is_fed_one_batch_after_another(shell: Shell) -> None:
     assert left("sleep 4715", shell) == []
 
 
-def test_commands_that_end_soon_share_a_clock_which_is_gone_with_the_shell(shell: Shell) -> None:
+def test_quick_commands_share_a_timer_that_exits_with_the_shell(shell: Shell) -> None:
     kept = Kept(shell)
     kept.run(*[Command("quick", "true", timeout=4716)] * 5)
     [clock] = appears("sleep 4716", shell)
@@ -393,7 +393,7 @@ def test_commands_that_end_soon_share_a_clock_which_is_gone_with_the_shell(shell
 
 
 @pytest.mark.sampled(first=0, every=6)
-def test_a_clock_that_rings_too_early_ends_nobody(shell: Shell) -> None:
+def test_an_earlier_commands_timer_does_not_kill_the_current_one(shell: Shell) -> None:
     """It was wound for a command before: the one that runs has its own time, and its own exit code."""
     kept = Kept(shell)
     kept.run(Command("quick", "true", timeout=4))
@@ -418,7 +418,7 @@ def test_a_shell_whose_reader_has_gone_leaves_nothing_behind(shell: Shell) -> No
 
 
 @pytest.mark.sampled(first=0, every=6)
-def test_a_shell_that_is_fed_nothing_more_ends_by_itself(shell: Shell) -> None:
+def test_an_idle_shell_exits_by_itself(shell: Shell) -> None:
     """Whoever was cut off for good cannot say so: its shell would wait for hours, as root."""
     idle = f"sleep {limits.IDLE_SHELL}"
     assert idle in OPENING
@@ -461,21 +461,21 @@ def cut(*chunks: bytes) -> Cutter:
     ],
 )
 @pytest.mark.parametrize("size", [1, 7, 4096])
-def test_what_only_looks_like_a_separator_is_output(odd: bytes, size: int) -> None:
+def test_text_that_resembles_a_separator_stays_in_the_output(odd: bytes, size: int) -> None:
     stream = odd + b"%s 0 0\n" % NOISE + b"out" + odd + b"put%s 1 3\n" % NOISE + b"rest"
     found = cut(*(stream[at : at + size] for at in range(0, len(stream), size)))
     assert (found.done, found.codes, found.pieces, found.noise) == (2, [3], [b"out" + odd + b"put"], odd)
     assert found.rest() == b"rest"
 
 
-def test_a_nonce_without_an_end_is_not_held_back_for_ever() -> None:
+def test_an_unterminated_separator_is_not_buffered_forever() -> None:
     found = cut(b"%s 0 0\n" % NOISE, NOISE + b" 1 1" + b"x" * 100)
     assert found.done == 1
     assert len(found.rest()) == len(NOISE) + 104
 
 
 @pytest.mark.parametrize("option", ["xtrace", "verbose", "errexit", "noclobber", "xtrace:verbose:errexit:nounset"])
-def test_a_login_that_exports_shellopts(option: str) -> None:
+def test_exported_shellopts_do_not_corrupt_the_output(option: str) -> None:
     """An honest node: bash takes options from its environment, and shows the script on standard error."""
     script = opened(
         batch_script([Command("hello", "echo hello; false; echo $unset; echo on > /dev/null"), Command("x", "echo x")])

@@ -41,7 +41,7 @@ def test_the_inventory_wins_over_the_config(tmp_path: Path) -> None:
     assert per_host.gateway is not None and per_host.gateway.address == "h"
 
 
-def test_the_config_fills_in_what_is_not_said(tmp_path: Path) -> None:
+def test_the_ssh_config_supplies_settings_that_the_inventory_omits(tmp_path: Path) -> None:
     config = """
         Host etcd-*
             HostName %h.example.com
@@ -76,14 +76,16 @@ def test_the_known_hosts_of_the_inventory_are_the_only_ones(tmp_path: Path) -> N
         ("ssh://ops@bastion:24", "ops", "bastion", 24),
     ],
 )
-def test_gateways(tmp_path: Path, spec: str, user: str | None, address: str, port: int) -> None:
+def test_a_gateway_is_parsed_into_user_address_and_port(
+    tmp_path: Path, spec: str, user: str | None, address: str, port: int
+) -> None:
     gateway = target(tmp_path, ssh=SshSettings(gateway=spec)).gateway
     assert gateway is not None
     assert (gateway.address, gateway.port) == (address, port)
     assert user in (None, gateway.user)
 
 
-def test_a_chain_of_gateways(tmp_path: Path) -> None:
+def test_a_chain_of_jump_hosts_is_resolved_in_order(tmp_path: Path) -> None:
     found = target(tmp_path, "Host far\n  ProxyJump a@one,b@two:2\n", address="far")
     assert found.gateway is not None and found.gateway.gateway is not None
     assert (found.gateway.address, found.gateway.port, found.gateway.user) == ("two", 2, "b")
@@ -97,7 +99,7 @@ def test_the_gateways_own_config_is_honoured(tmp_path: Path) -> None:
     assert (gateway.address, gateway.user, gateway.keys) == ("192.0.2.1", "ops", (Path("/bk"), Path("/k")))
 
 
-def test_none_is_no_gateway(tmp_path: Path) -> None:
+def test_gateway_none_disables_the_configured_jump_host(tmp_path: Path) -> None:
     found = target(tmp_path, "Host *\n ProxyJump b\n", ssh=SshSettings(gateway="g"), gateway="none")
     assert found.gateway is None
     assert found.proxy_command is None

@@ -16,14 +16,14 @@ def peer() -> socket.socket:
     return socket.create_server(("127.0.0.1", 0))
 
 
-def test_the_address_to_come_from(peer: socket.socket) -> None:
+def test_the_bind_address_is_used_as_the_source(peer: socket.socket) -> None:
     with peer, connect("127.0.0.1", peer.getsockname()[1], 5, source="127.0.0.9"):
         accepted, where = peer.accept()
         accepted.close()
     assert where[0] == "127.0.0.9"
 
 
-def test_the_family_that_is_asked_for(peer: socket.socket) -> None:
+def test_only_the_requested_address_family_is_used(peer: socket.socket) -> None:
     port = peer.getsockname()[1]
     with peer:
         connect("127.0.0.1", port, 5, family=socket.AF_INET).close()
@@ -31,7 +31,7 @@ def test_the_family_that_is_asked_for(peer: socket.socket) -> None:
             connect("127.0.0.1", port, 5, family=socket.AF_INET6)
 
 
-def test_a_zone_goes_with_its_address() -> None:
+def test_an_ipv6_address_with_a_zone_is_resolved() -> None:
     """`fe80::1%lo` is looked up as it stands; nothing listens, and that is told as such."""
     with pytest.raises(OSError) as caught:
         connect("fe80::1%lo", 1, 2)
@@ -68,7 +68,7 @@ def test_a_command_that_will_not_end_is_killed() -> None:
         pass
 
 
-def test_its_last_words_are_kept_and_bounded(tmp_path: Path) -> None:
+def test_the_end_of_a_proxy_commands_stderr_is_retained_and_bounded(tmp_path: Path) -> None:
     proxy = ProxySocket("sh -c 'head -c 1000000 /dev/zero | tr \"\\0\" x >&2; echo no route >&2; echo done'")
     try:
         proxy.settimeout(10)
@@ -80,7 +80,7 @@ def test_its_last_words_are_kept_and_bounded(tmp_path: Path) -> None:
     assert len(said) < 5000
 
 
-def test_a_shell_that_is_not_there(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_proxy_command_fails_if_the_shell_is_missing(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("SHELL", "/nonexistent/shell")
     with pytest.raises(FileNotFoundError):
         ProxySocket("true")

@@ -254,7 +254,7 @@ def entry(directory: Path, case: Case, client: str) -> dict[str, Any]:
 @pytest.mark.sampled(first=11, every=5)
 @pytest.mark.skipif(not find_client(), reason="needs the ssh client")
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)
-def test_it_is_as_ssh_has_it(tmp_path: Path, case: Case) -> None:
+def test_each_ssh_config_case_resolves_as_in_openssh(tmp_path: Path, case: Case) -> None:
     found = entry(tmp_path, case, find_client())
     assert {key: found[key] for key in case.right} == case.right
 
@@ -266,7 +266,7 @@ def test_a_hostname_outside_any_host_block_applies_to_each_host(tmp_path: Path) 
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)
-def test_without_a_client_it_is_the_same_or_refused(tmp_path: Path, case: Case) -> None:
+def test_without_an_ssh_client_a_config_resolves_the_same_or_is_refused(tmp_path: Path, case: Case) -> None:
     if case.needs_client:
         with pytest.raises(InputError, match=r"config, line \d+: "):
             entry(tmp_path, case, "")
@@ -299,7 +299,7 @@ BROKEN = [
 @pytest.mark.parametrize(
     ("config", "line", "word"), BROKEN, ids=[each[0].split("\n")[0].strip() or "x" for each in BROKEN]
 )
-def test_what_is_wrong_is_refused_by_file_and_line(
+def test_an_invalid_config_is_refused_with_file_and_line(
     tmp_path: Path, config: str, line: int, word: str, client: str
 ) -> None:
     found = find_client() if client else ""
@@ -332,13 +332,13 @@ REFUSED_WITHOUT = [
 
 
 @pytest.mark.parametrize("config", REFUSED_WITHOUT)
-def test_what_only_ssh_understands_is_refused_without_it(tmp_path: Path, config: str) -> None:
+def test_a_config_that_needs_the_ssh_client_is_refused_without_one(tmp_path: Path, config: str) -> None:
     with pytest.raises(InputError, match=r"config, line 1: ") as caught:
         entry(tmp_path, Case("x", config, "e", {}), "")
     assert "install the OpenSSH client" in str(caught.value.hint)
 
 
-def test_a_file_that_is_named_and_is_not_there(tmp_path: Path) -> None:
+def test_a_missing_ssh_config_file_is_an_input_error(tmp_path: Path) -> None:
     fleet = Fleet("c", (Host("h", "e"),))
     for client in {find_client(), ""}:
         with pytest.raises(InputError, match="no-such-file"):
@@ -383,7 +383,7 @@ exec {ssh} "$@"
 
 
 @pytest.mark.skipif(not find_client(), reason="needs the ssh client")
-def test_each_destination_is_asked_for_once_and_all_at_the_same_time(tmp_path: Path) -> None:
+def test_destinations_are_resolved_once_each_and_in_parallel(tmp_path: Path) -> None:
     """No answer is given before all have been asked: one after another, it would never end."""
     log, here = tmp_path / "log", tmp_path / "here"
     here.mkdir()
@@ -400,7 +400,7 @@ def test_each_destination_is_asked_for_once_and_all_at_the_same_time(tmp_path: P
     assert len([line for line in asked if line.endswith("-- default")]) == 1
 
 
-def test_a_client_from_before_ssh_g_is_not_asked(tmp_path: Path) -> None:
+def test_an_ssh_client_without_option_g_falls_back_to_the_builtin_parser(tmp_path: Path) -> None:
     stub = tmp_path / "ssh"
     stub.write_text("#!/bin/sh\necho \"ssh: illegal option -- 'G'\" >&2\nexit 255\n")
     stub.chmod(0o755)
@@ -409,7 +409,7 @@ def test_a_client_from_before_ssh_g_is_not_asked(tmp_path: Path) -> None:
 
 
 @pytest.mark.long
-def test_a_client_that_never_answers(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_hanging_ssh_client_times_out(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("fleetrecover.limits.SSH_CONFIG", 0.3)
     stub = tmp_path / "ssh"
     stub.write_text("#!/bin/sh\nsleep 4741\n")

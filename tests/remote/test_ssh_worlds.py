@@ -162,5 +162,5 @@ def run(count: int, directory: Path) -> None:
     assert found_by["read"] > found_by["refused"], "the reading without a client must not live by refusing"
 
 
-def test_what_hosts_says_is_what_ssh_says(tmp_path: Path) -> None:
+def test_hosts_agrees_with_ssh_on_generated_configs(tmp_path: Path) -> None:
     run(CONFIGS, tmp_path)

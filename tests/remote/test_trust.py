@@ -60,9 +60,7 @@ def test_a_revoked_key_is_not_accepted_though_it_is_known(tmp_path: Path, keys: 
         policy(tmp_path, text).missing_host_key(paramiko.SSHClient(), "10.0.0.1", keys[0])
 
 
-def test_every_connection_has_that_policy_and_no_keys_of_its_own(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_every_connection_uses_the_known_keys_only_policy(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Whatever Paramiko would accept by itself, it is asked of ours."""
     where = target(tmp_path)
     fleet = Fleet("prod", (Host("etcd1", "10.0.0.1"),), SshSettings(known_hosts=tmp_path / "known_hosts"))

@@ -15,7 +15,7 @@ from tests.report.test_console import Screen
 
 
 @pytest.mark.parametrize("width", [80, 100, 160])
-def test_one_line_a_check_and_the_answer_last(width: int) -> None:
+def test_each_check_has_one_line_and_the_verdict_comes_last(width: int) -> None:
     seen = with_node_facts(healthy_survey(), "n2", clock_offset=90.0)
     screen = Screen(width)
     flush_times = {node.name: FlushTimes(100, 0.002, 0.008) for node in seen.nodes}
@@ -35,7 +35,7 @@ def test_one_line_a_check_and_the_answer_last(width: int) -> None:
 
 
 @pytest.mark.parametrize("width", [80, 100, 160])
-def test_a_row_a_cluster(width: int) -> None:
+def test_each_cluster_has_one_row(width: int) -> None:
     rows = [
         ClusterRow("a.toml", "alpha", 3, 0, "healthy"),
         ClusterRow("b.toml", "beta", 3, 11, "quorum-lost", 4, 2, "none of 3 voters has a leader"),
@@ -49,7 +49,7 @@ def test_a_row_a_cluster(width: int) -> None:
     assert "not checked" in screen.text
 
 
-def test_what_nobody_was_asked_is_not_called_well() -> None:
+def test_no_check_is_ok_if_no_host_was_reachable() -> None:
     seen = healthy_survey()
     for name in ("n1", "n2", "n3"):
         seen = with_node_facts(seen, name, reachable=False, status=None, problem=Problem("unreachable", "no answer"))
@@ -59,7 +59,7 @@ def test_what_nobody_was_asked_is_not_called_well() -> None:
     assert "Unknown, because no host was reachable: " in screen.text
 
 
-def test_a_program_reads_what_was_not_seen() -> None:
+def test_the_json_lists_the_hosts_that_a_check_could_not_see() -> None:
     away = {"reachable": False, "status": None, "problem": Problem("unreachable", "no answer")}
     seen = with_node_facts(healthy_survey(), "n3", **away)
     rows = {each["name"]: each for each in check_document(check_all(observed(seen)))["checks"]}

@@ -101,7 +101,7 @@ def test_a_table_that_fits_is_one_line_a_row() -> None:
     ]
 
 
-def test_what_has_no_room_is_dropped_or_goes_below() -> None:
+def test_columns_that_do_not_fit_are_dropped_or_moved_below() -> None:
     assert table(60)[1] == "etcd1   running, restart always  4, 66 (65)"
     assert table(40) == [
         "node    state",
@@ -116,7 +116,7 @@ def test_columns_without_anything_are_left_out() -> None:
     assert arrange(COLUMNS, [Row(("etcd1", "", "4", ""))], 80) == ([0, 2], [])
 
 
-def test_what_a_node_says_neither_acts_nor_marks_up() -> None:
+def test_markup_and_escapes_from_a_node_are_printed_literally() -> None:
     [_, line] = table(80, [Row(("etcd1", "[bold]x[/]\x1b[2J", "", ""))])
     assert line == "etcd1  [bold]x[/]\\x1b[2J"
 
@@ -164,7 +164,7 @@ def test_a_diagnosis_fits_the_screen(nodes: int, width: int, height: int) -> Non
     assert len(screen.lines) < height, screen.text
 
 
-def test_the_table_of_a_diagnosis_as_it_is_at_80_columns() -> None:
+def test_the_diagnosis_table_has_the_expected_rows_at_80_columns() -> None:
     survey, judged, _ = fleet(3)
     screen = Screen(80)
     judging.print_diagnosis(screen.out, survey, judged)
@@ -178,7 +178,7 @@ def test_the_table_of_a_diagnosis_as_it_is_at_80_columns() -> None:
     ]
 
 
-def test_nobody_is_called_survivor_where_nothing_is_reset() -> None:
+def test_no_survivor_is_named_if_nothing_is_reset() -> None:
     survey, judged, _ = fleet(3)
     assert judged.remedy is Remedy.START
     screen = Screen(100)
@@ -189,7 +189,7 @@ def test_nobody_is_called_survivor_where_nothing_is_reset() -> None:
     assert "Survivor:   n1" in reset.text
 
 
-def test_an_act_that_several_findings_call_for_is_said_once() -> None:
+def test_advice_shared_by_several_findings_is_printed_once() -> None:
     screen = Screen(160)
     judging.print_diagnosis(screen.out, *fleet(5)[:2], whole=True)
     assert screen.text.count("if a missing member's disk") == 1
@@ -206,7 +206,7 @@ def test_the_outline_names_each_node_once() -> None:
             assert len(names) == len(set(names)), line
 
 
-def test_the_plan_calls_a_step_what_the_story_calls_it() -> None:
+def test_plan_and_progress_use_the_same_step_names() -> None:
     survey, judged, plan = fleet(5)
     screen = Screen(160, terminal=False)
     console.print_plan(screen.out, survey, judged, plan, commands=False)
@@ -255,7 +255,7 @@ def report(*steps: str) -> RecoveryReport:
     return RecoveryReport(RUN, "recovered", Remedy.START, None, 5, 5, judgement(), 1.0, 2.0, outcomes)
 
 
-def test_nothing_is_said_to_be_kept_where_nothing_is() -> None:
+def test_clean_is_suggested_only_if_there_are_backups() -> None:
     started, reset = Screen(100), Screen(100)
     console.print_report(started.out, report("OpenRun", "StartOriginal", "AwaitQuorum"))
     console.print_report(reset.out, report("OpenRun", "Fence"))
@@ -294,7 +294,7 @@ def test_a_run_that_left_members_out_says_so(members: tuple[int, int] | None, wo
     assert runs.outcome_words(past(RUN, members=members)) == word
 
 
-def test_the_story_of_a_run_calls_the_steps_so_too() -> None:
+def test_the_run_report_uses_readable_step_names() -> None:
     events: list[dict[str, object]] = [
         {"event": "begin", "at": "2026", "command": "recover"},
         {"event": "intent", "step": "StopNeighbours", "node": "n1"},
@@ -317,7 +317,7 @@ def found(node: str | None, message: str, advice: str = "") -> Finding:
     return Finding(Severity.ERROR, node, "x", message, advice)
 
 
-def test_what_is_said_of_several_nodes_is_said_once_where_no_other_word_changes() -> None:
+def test_findings_that_differ_only_by_node_are_merged() -> None:
     same = [found(n, _("{node}: no answer", node=n), _("log in to {node}", node=n)) for n in ("n1", "n2", "n10")]
     assert [(f.message, f.advice) for f in judging.merged(same)] == [
         ("n1, n2, n10: no answer", "log in to n1, n2, n10")

@@ -20,7 +20,7 @@ def told(text: str) -> list[dict[str, Any]]:
     return [json.loads(line) for line in text.splitlines()]
 
 
-def test_a_log_of_a_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_log_file_and_event_stream_get_the_same_events(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     (tmp_path / "hosts.toml").write_text(NOBODY)
     (tmp_path / "k").touch()
@@ -38,7 +38,7 @@ def test_a_log_of_a_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> 
     assert len(told((tmp_path / "log.jsonl").read_text())) == 2 * len(events), "a log is added to"
 
 
-def test_a_reader_that_does_not_read_or_is_gone_is_left_out(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_blocked_or_closed_event_reader_is_dropped(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("fleetrecover.limits.READER", 0.01)
     said: list[str] = []
     lines = Lines(said.append)
@@ -56,7 +56,7 @@ def test_a_reader_that_does_not_read_or_is_gone_is_left_out(monkeypatch: pytest.
     os.close(reader)
 
 
-def test_what_cannot_be_written_to_is_refused(tmp_path: Path) -> None:
+def test_an_unwritable_log_or_event_destination_is_refused(tmp_path: Path) -> None:
     lines = Lines(lambda _: None)
     with pytest.raises(UsageError, match="--events 1"):
         lines.to_descriptor(1)
@@ -66,7 +66,7 @@ def test_what_cannot_be_written_to_is_refused(tmp_path: Path) -> None:
         lines.to_file(tmp_path)
 
 
-def test_these_options_may_stand_anywhere() -> None:
+def test_log_and_events_options_may_follow_the_command() -> None:
     words = root.hoist(["undo", "r1", "--log", "x", "--events=3"])
     assert words == ["--log", "x", "--events=3", "undo", "r1"]
     assert root.command_of(words) == "undo"

@@ -55,7 +55,7 @@ def window() -> Iterator[Browser]:
 
 
 @pytest.mark.parametrize("run", RUNS)
-def test_a_report_in_a_real_browser(window: Browser, run: str, tmp_path: Path) -> None:
+def test_the_html_report_renders_without_overflow_in_a_browser(window: Browser, run: str, tmp_path: Path) -> None:
     events = [*RUNS[run]]
     story = tell("r20260101T000000Z-0001", "prod", events)
     page = tmp_path / "report.html"
@@ -76,7 +76,7 @@ def test_a_report_in_a_real_browser(window: Browser, run: str, tmp_path: Path) -
     assert {address for address in window.requests() if not address.startswith("data:")} == {page.as_uri()}
 
 
-def test_what_a_node_has_said_does_nothing_there(window: Browser, tmp_path: Path) -> None:
+def test_html_from_a_node_is_inert_in_a_browser(window: Browser, tmp_path: Path) -> None:
     page = tmp_path / "nasty.html"
     events = [*KILLED, *RESUMED]
     events = [event | {"detail": NASTY, "error": NASTY} if event["event"] == "result" else event for event in events]

@@ -30,7 +30,7 @@ def asked(node: str, begun: float = 0.0, **more: object) -> Wait:
     return Wait(node, "", begun, asked="running machine, containers", limit=60.0, **more)  # type: ignore[arg-type]
 
 
-def test_a_look_says_who_has_answered_and_how_long_the_others_may_take() -> None:
+def test_the_survey_view_shows_each_hosts_state_and_timeout() -> None:
     waits = (asked("etcd2", 8.0), asked("etcd3", connect=10.0))
     lines = frame(HOSTS, Picture(waits, {"etcd1": ANSWERED}), 9.0, (80, 24))
     assert lines == [
@@ -40,7 +40,7 @@ def test_a_look_says_who_has_answered_and_how_long_the_others_may_take() -> None
     ]
 
 
-def test_a_step_stands_below_its_stage_which_has_its_number_in_the_plan() -> None:
+def test_a_step_is_shown_below_its_numbered_stage() -> None:
     step = Wait("etcd1", "", 0.0, step="stop and fence etcd", limit=90.0)
     asking = asked("etcd3", 0.0)  # who is asked while steps go on is asked for their sake
     last = {"etcd3": "no response"}
@@ -58,7 +58,7 @@ def test_a_step_stands_below_its_stage_which_has_its_number_in_the_plan() -> Non
     ]
 
 
-def test_what_moves_is_counted() -> None:
+def test_a_transfer_shows_bytes_and_time_left() -> None:
     copy = asked("etcd1", 0.0, moved=120_000_000, whole=1_200_000_000, grew_at=59.0)
     [line] = frame(["etcd1"], Picture((copy,), {}), 60.0, (80, 24))
     assert line == "  etcd1  running machine, …  [#         ] 120 MB of 1,200 MB, 9 min 0 s left"
@@ -71,7 +71,7 @@ def test_a_transfer_that_does_not_advance_shows_no_time_left(moved, grew_at) -> 
     assert line.endswith(" of 1,200 MB, 1 min 0 s")
 
 
-def test_bytes_reach_the_wait_of_the_thread_that_moves_them() -> None:
+def test_transferred_bytes_are_counted_per_thread() -> None:
     waits = Waits(print, lambda: 0.0)
     first = waits.begin("etcd1", "", asked="a")
     waits.moved(5)
@@ -122,7 +122,7 @@ def test_of_many_hosts_those_that_are_waited_for_longest_are_shown() -> None:
         ({"NO_COLOR": "1"}, False),
     ],
 )
-def test_who_has_no_such_terminal_gets_plain_lines(environment: dict[str, str], drawn: bool) -> None:
+def test_an_unsuitable_terminal_gets_plain_lines(environment: dict[str, str], drawn: bool) -> None:
     told = seen(
         """
 with shown(waits, ["etcd1"]):
@@ -162,7 +162,7 @@ err.print("the end")
 
 @pytest.mark.sampled(first=0)
 @pytest.mark.parametrize(("columns", "rows"), [(80, 24), (100, 40), (160, 50), (24, 8), (80, 4), (15, 24)])
-def test_all_that_was_said_stands_in_the_scrollback_and_nothing_of_the_view(columns: int, rows: int) -> None:
+def test_the_scrollback_keeps_all_messages_and_none_of_the_live_view(columns: int, rows: int) -> None:
     told = seen(STORY, columns, rows)
     assert told.code == 0
     lines = told.screens[-1].splitlines()
@@ -179,7 +179,7 @@ def test_all_that_was_said_stands_in_the_scrollback_and_nothing_of_the_view(colu
 
 
 @pytest.mark.long
-def test_a_question_stands_alone_until_it_is_answered() -> None:
+def test_the_live_view_pauses_during_a_prompt() -> None:
     told = seen(
         """
 from fleetrecover.cli import context
@@ -211,7 +211,7 @@ with shown(waits, ["etcd1"]):
 
 
 @pytest.mark.long
-def test_ctrl_c_clears_it_and_is_answered_below_what_was_said() -> None:
+def test_ctrl_c_clears_the_live_view() -> None:
     told = seen(
         """
 import os, signal
@@ -240,7 +240,7 @@ with listening(waits) as heard:
 
 
 @pytest.mark.long
-def test_steps_are_known_to_the_view_by_the_events_alone() -> None:
+def test_the_live_view_follows_step_events() -> None:
     told = seen(
         """
 from fleetrecover.model import Fleet, Host

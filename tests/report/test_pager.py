@@ -19,14 +19,14 @@ MARKED = "sed 's/line/paged/'"
 
 @pytest.mark.sampled(first=0)
 @pytest.mark.parametrize(("lines", "word"), [(10, "line"), (23, "line"), (24, "paged"), (200, "paged")])
-def test_only_what_does_not_fit(lines: int, word: str) -> None:
+def test_only_output_taller_than_the_screen_is_paged(lines: int, word: str) -> None:
     told = seen(PROGRAM.format(lines=lines), environment={"PAGER": MARKED})
     assert told.screens[-1].splitlines() == [*(f"{word} {number}" for number in range(lines)), "after"]
 
 
 @pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("pager", ["no-such-program", "", "true"])
-def test_a_pager_that_is_not_there_or_leaves_at_once(pager: str) -> None:
+def test_a_missing_or_exiting_pager_causes_no_error(pager: str) -> None:
     told = seen(PROGRAM.format(lines=100), environment={"PAGER": pager})
     assert told.code == 0
     assert told.screens[-1].endswith("after")

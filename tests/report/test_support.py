@@ -20,7 +20,7 @@ from tests.flows.builders import PRIVATE_NAMES, survey_with_private_names
 RUN = "r20260101T000000Z-0001"
 
 
-def test_an_archive_of_a_run(
+def test_the_support_archive_is_private_and_redacted(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path / "state"))
@@ -58,6 +58,6 @@ def test_an_archive_of_a_run(
     assert lines[2]["report"]["members"][0] in json.dumps(lines[0]["plan"])
 
 
-def test_a_run_that_is_not_known(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_support_exits_3_for_an_unknown_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path))
     assert root.run(["support", "nothing"]) == 3

@@ -76,7 +76,7 @@ def bars(page: Page) -> list[str]:
 
 
 @pytest.mark.parametrize("events", [WHOLE, [*KILLED, *RESUMED], KILLED[1:], [begin()], []])
-def test_as_many_bars_as_the_journal_has_steps_and_nothing_is_loaded(events: list[dict[str, Any]]) -> None:
+def test_the_timeline_has_one_bar_per_step_and_loads_nothing_external(events: list[dict[str, Any]]) -> None:
     story = tell("r1", "prod", events)
     text = html.render(story)
     page = Page(text)
@@ -85,14 +85,14 @@ def test_as_many_bars_as_the_journal_has_steps_and_nothing_is_loaded(events: lis
     assert not {tag for tag, _ in page.tags} & {"script", "link", "img", "iframe", "object"}
 
 
-def test_what_waits_is_hatched_and_what_failed_or_has_no_result_is_told_as_such() -> None:
+def test_waiting_failed_and_interrupted_steps_are_marked() -> None:
     assert bars(Page(html.render(tell("r1", "prod", WHOLE)))).count("bar wait") == 1
     killed = html.render(tell("r1", "prod", [*KILLED, *RESUMED]))
     assert bars(Page(killed)) == ["bar done", "bar failed", "bar failed"]
     assert "no result: the run was interrupted here" in killed
 
 
-def test_bars_stand_where_their_steps_were_and_inside_of_the_picture() -> None:
+def test_bars_match_their_steps_times_and_stay_inside_the_picture() -> None:
     story = tell("r1", "prod", WHOLE)
     found, _, length = placed(story)
     assert [(bar.act.node, bar.start, bar.end) for bar in found] == [
@@ -115,12 +115,12 @@ def test_bars_stand_where_their_steps_were_and_inside_of_the_picture() -> None:
         (3600.0, ["0 s", "600 s", "1,200 s", "1,800 s", "2,400 s", "3,000 s", "3,600 s"]),
     ],
 )
-def test_the_time_below_it_is_told_in_round_figures(seconds: float, ticks: list[str]) -> None:
+def test_the_time_axis_has_round_ticks(seconds: float, ticks: list[str]) -> None:
     text = html.render(tell("r1", "prod", [begin(), *step(0, "Fence", "etcd1", seconds)]))
     assert re.findall(r'text-anchor="\w+">([^<]*)<', text) == ticks
 
 
-def test_the_single_tasks_of_fab_are_one_picture_however_long_the_pauses() -> None:
+def test_separate_fab_tasks_share_one_timeline_with_shortened_pauses() -> None:
     tasks = []
     for hour, name in enumerate(("fence", "keep-data", "reset")):
         for found in [
@@ -136,7 +136,7 @@ def test_the_single_tasks_of_fab_are_one_picture_however_long_the_pauses() -> No
     assert [svg["class"] for svg in page.named("svg")] == ["timeline"]
 
 
-def test_every_picture_has_its_words_and_is_reached_by_keyboard() -> None:
+def test_every_picture_has_a_label_and_keyboard_access() -> None:
     page = Page(html.render(tell("r1", "prod", WHOLE)))
     pictures = page.named("svg")
     assert [str(svg["class"]).split()[0] for svg in pictures] == ["members", "members", "timeline"]
@@ -174,7 +174,7 @@ def told(events: list[dict[str, Any]]) -> dict[str, str]:
     return dict(summary(tell("r1", "prod", events)))
 
 
-def test_the_summary() -> None:
+def test_the_summary_gives_survivor_data_loss_and_revision() -> None:
     found = told(WHOLE)
     assert found["survivor"] == "etcd1: its log is the longest"
     assert found["what may be lost"].startswith("nothing: provably complete")
@@ -183,7 +183,7 @@ def test_the_summary() -> None:
     assert (found["revision"], found["content"]) == ("61, before 61", "the same on all members, by its hash")
 
 
-def test_what_is_not_proven_is_not_called_nothing() -> None:
+def test_an_unproven_recovery_is_not_summarised_as_lossless() -> None:
     doubtful = CHOICE | {
         "proof": "best-available",
         "missing": ["etcd2"],
@@ -199,13 +199,13 @@ def test_what_is_not_proven_is_not_called_nothing() -> None:
     assert "entries 5 to 9" in told([begin(diagnosis=LOST | {"survivor": overridden})])["what may be lost"]
 
 
-def test_a_repair_lost_nothing_and_never_ceased_to_serve() -> None:
+def test_a_repair_is_summarised_without_data_loss_or_downtime() -> None:
     found = told([begin(diagnosis=LOST | {"verdict": "degraded", "remedy": "repair"})])
     assert found["what may be lost"] == "nothing: no data was reset"
     assert "downtime" not in found
 
 
-def test_members_before_and_after() -> None:
+def test_member_states_are_shown_before_and_after_the_run() -> None:
     before, after = members(tell("r1", "prod", WHOLE))
     assert [state for _, state, _ in before] == ["no leader", "no data", "unreachable"]
     assert [(name, well) for name, _, well in after] == [("etcd1", True), ("etcd2", True), ("etcd3", False)]
@@ -226,14 +226,14 @@ def test_a_container_that_was_started_again_is_no_backup() -> None:
     ]
 
 
-def test_what_is_kept_until_it_is_removed() -> None:
+def test_backups_are_listed_until_they_are_cleaned() -> None:
     story = tell("r1", "prod", WHOLE)
     assert ("etcd1", "/var/lib/etcd.fleetrecover/r1/original") in kept(story)
     cleaned = [*WHOLE, at(40, "begin", command="clean"), at(41, "end", outcome="cleaned")]
     assert kept(tell("r1", "prod", cleaned)) == []
 
 
-def test_the_ticket_has_each_step_and_nothing_in_it_is_a_mark() -> None:
+def test_the_markdown_report_lists_each_step_and_escapes_markup() -> None:
     nasty: Timeline = tell(NASTY, NASTY, [*WHOLE[:-1], *step(20, "Join", "etcd2", 1.0, error=f"a|b\n# {NASTY}")])
     text = markdown.render(nasty)
     rows = [line for line in text.splitlines() if line.startswith("| etcd")]

@@ -69,7 +69,7 @@ class TestTheStory:
             ("Fence", "etcd2", None, "", ()),
         ]
 
-    def test_a_killed_run_and_the_one_that_resumed_it(self) -> None:
+    def test_a_killed_run_and_its_resumption_are_separate_sessions(self) -> None:
         story = tell("r1", "prod", [*KILLED, *RESUMED])
         killed, resumed = story.sessions
         assert killed.ended is None
@@ -87,12 +87,12 @@ class TestTheStory:
         assert "interrupted here" in cut.result
         assert story.outcome == resumed.outcome == "partial"
 
-    def test_what_a_step_asks_of_the_leader_belongs_to_the_step(self) -> None:
+    def test_a_command_sent_to_the_leader_is_attributed_to_its_step(self) -> None:
         [add] = tell("r1", "prod", RESUMED).sessions[0].acts
         assert add.commands == ("etcdctl member add",)
         assert add.error == add.result == "etcd2: too few started members"
 
-    def test_events_without_a_beginning_are_told_too(self) -> None:
+    def test_a_journal_without_a_begin_event_is_still_reported(self) -> None:
         story = tell("r1", "prod", KILLED[1:])
         assert [act.step for act in story.sessions[0].acts] == ["Fence", "Fence"]
         assert tell("r1", "prod", []).outcome == "nothing is recorded"
@@ -122,7 +122,7 @@ class Reader(HTMLParser):
 
 
 class TestTheHtmlFile:
-    def test_it_says_what_the_story_says(self) -> None:
+    def test_the_html_report_contains_the_timelines_facts(self) -> None:
         page = Reader(render(tell("r1", "prod", [*KILLED, *RESUMED])))
         for word in (
             "Cluster prod, run r1",
@@ -133,7 +133,7 @@ class TestTheHtmlFile:
         ):
             assert word in page.text
 
-    def test_what_a_node_returned_is_text_and_nothing_is_loaded(self) -> None:
+    def test_node_output_is_escaped_in_the_html_report(self) -> None:
         nasty = [event("intent", step="Fence", node=NASTY), event("result", node=NASTY, seconds=0, detail=NASTY)]
         diagnosis = {"verdict": NASTY, "why": NASTY, "survivor": {"name": NASTY}, "nodes": [{"name": NASTY}]}
         page = Reader(render(tell(NASTY, NASTY, [begin(diagnosis=diagnosis), *nasty, *RESUMED])))
@@ -153,7 +153,7 @@ def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 class TestTheCommand:
-    def test_as_text_as_json_and_as_html(self, state: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    def test_report_writes_text_json_and_html(self, state: Path, capsys: pytest.CaptureFixture[str]) -> None:
         assert root.run(["report", "r2026"]) == 0
         said = capsys.readouterr().out
         assert "Bring etcd2 in" in said
@@ -165,11 +165,13 @@ class TestTheCommand:
         assert page.read_text().startswith("<!doctype html>")
         assert page.stat().st_mode & 0o777 == 0o600
 
-    def test_a_run_that_is_not_known(self, state: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    def test_report_exits_3_for_an_unknown_run_and_lists_known_ones(
+        self, state: Path, capsys: pytest.CaptureFixture[str]
+    ) -> None:
         assert root.run(["report", "r1999"]) == 3
         assert "r20260101T000000Z-abcd" in capsys.readouterr().err
 
-    def test_a_file_that_cannot_be_written(self, state: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    def test_report_exits_3_for_an_unwritable_file(self, state: Path, capsys: pytest.CaptureFixture[str]) -> None:
         assert root.run(["report", "r2026", "--html", os.fspath(state / "nowhere" / "x.html")]) == 3
         assert "cannot be written" in capsys.readouterr().err
 

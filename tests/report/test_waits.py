@@ -50,7 +50,7 @@ class Told:
         return self.lines
 
 
-def test_what_is_over_in_a_moment_is_not_told() -> None:
+def test_a_short_wait_is_not_reported() -> None:
     told = Told()
     key = told.waits.begin("etcd1", "no answer yet")
     assert told.after(limits.TELL_AFTER - 0.1) == []
@@ -90,7 +90,7 @@ class Shell:
         return [Result(commands[0], done.returncode, done.stdout, done.stderr)]
 
 
-def test_while_a_step_goes_on_the_questions_behind_it_are_not_told() -> None:
+def test_queries_during_a_step_are_not_reported_separately() -> None:
     told = Told()
     told.waits.begin("etcd1", "wait for a leader, at most 90 s", step="wait for a leader")
     told.waits.begin("etcd2", "no answer yet")
@@ -142,7 +142,7 @@ class Slow(FakeTransport):
 HOST = Host("etcd1", "192.0.2.1")
 
 
-def test_a_node_that_takes_its_time_is_named_with_the_limits() -> None:
+def test_a_slow_node_is_reported_with_its_timeouts() -> None:
     told = Told(verbose=True)
     patient = PatientTransport(Slow(told, 3.0, {"etcd1": {"*": b""}}), told.waits, 10)
     patient.batch(HOST, [Command("machine", "", timeout=20), Command("containers", "", timeout=30)])
@@ -175,7 +175,7 @@ def test_a_finished_transfer_names_the_step_that_goes_on() -> None:
     assert told.after(1)[1:] == ["   … etcd1: stage the data, at most 90 s (40 s elapsed)"]
 
 
-def test_one_that_never_answers_has_its_end_told_too() -> None:
+def test_a_node_that_never_responds_is_reported_when_the_wait_ends() -> None:
     told = Told()
     patient = PatientTransport(Slow(told, 10.0, {"etcd1": Unreachable("etcd1", "no route")}), told.waits, 10)
     with pytest.raises(Unreachable):
@@ -183,14 +183,14 @@ def test_one_that_never_answers_has_its_end_told_too() -> None:
     assert told.lines[-1] == "   · etcd1: no response after 10.0 s"
 
 
-def test_what_goes_on_in_the_background_is_waited_for_by_nobody() -> None:
+def test_background_commands_are_not_reported_as_waits() -> None:
     told = Told()
     PatientTransport(Slow(told, 3.0, {"etcd1": {"*": b""}}), told.waits, 10).batch(HOST, [Command("beat", "")])
     assert told.lines == []
 
 
 @pytest.mark.parametrize("packs", [False, True])
-def test_a_whole_segment_shows_its_bytes_and_the_time_left(tmp_path, packs) -> None:
+def test_a_full_segment_download_shows_bytes_and_time_left(tmp_path, packs) -> None:
     told, dice, lines = Told(), random.Random(1), []
     content = dice.randbytes(12_000_000)
     if packs:

@@ -22,7 +22,7 @@ def test_the_snapshot_to_restore_stays_when_other_warnings_are_hidden():
     assert "3 warnings hidden" in shown and "fleetrecover snapshot restore nightly.zip" in shown
 
 
-def test_hosts_that_could_not_be_read_are_not_said_to_have_no_snapshot():
+def test_unreadable_hosts_are_not_reported_as_having_no_snapshot():
     seen = survey(node(1, reachable=False, cli_version=None, containers=(), data=None))
     found = advised_by(lambda: Catalogue((), None), seen, diagnose(seen, RecoverOptions()))
     messages = [each.message for each in found.findings]

@@ -30,7 +30,7 @@ def next_of(survey: Survey, wish: RecoverOptions) -> str:
     return what_next(diagnose(survey, wish), non_voters(survey), len(survey.nodes))
 
 
-def test_the_next_command_has_what_was_said_already() -> None:
+def test_the_suggested_command_repeats_the_options_already_given() -> None:
     """Typed without it, it is refused, or another one survives."""
     lost = FakeFleet.broken(3, wiped=1, dead=1).survey()
     assert next_of(lost, RecoverOptions(frozenset({"n3"}))).count("--dead n3`") == 2
@@ -42,7 +42,7 @@ def test_the_next_command_has_what_was_said_already() -> None:
     assert "`fleetrecover recover` will start" in next_of(shorter, RecoverOptions())
 
 
-def test_those_who_are_dead_already_stay_so_in_the_hint() -> None:
+def test_a_hint_keeps_the_hosts_already_declared_dead() -> None:
     """The one who is told to declare n4 dead, too, must not take n5's word back by that."""
     survey = FakeFleet.broken(5, wiped=1, dead=2).survey()
     cause = diagnose(survey, RecoverOptions(frozenset({"n5"}))).cause
@@ -53,7 +53,7 @@ OPEN = {"prove": "undetermined", "switch": "undetermined", "start": "undetermine
 
 
 @pytest.mark.parametrize("stage", OPEN)
-def test_a_restore_is_finished_by_the_restore_alone(stage: str) -> None:
+def test_an_open_restore_blocks_recover_and_advises_repeating_the_restore(stage: str) -> None:
     """`recover` would close the run, and what lived by etcd would stay stopped for good."""
     fleet = restoring(3, 1, 0, 0)
     for part in fleet.plan(()).stages:
@@ -95,24 +95,24 @@ def test_a_run_that_is_being_undone_is_not_offered_to_be_cleaned() -> None:
         (2, 1, (), "enough WALs were readable (1)"),
     ],
 )
-def test_what_is_not_proven_says_why(read: int, needed: int, missing: tuple[str, ...], said: str) -> None:
+def test_an_unproven_choice_gives_its_reason(read: int, needed: int, missing: tuple[str, ...], said: str) -> None:
     choice = Choice("n1", "it is", ProofKind.BEST, needed, read, 3, missing, ("n1",))
     assert said in choice_lines(choice, Remedy.RESET)[1]
 
 
-def test_nothing_is_said_of_no_logs() -> None:
+def test_a_resumed_runs_choice_does_not_mention_wals() -> None:
     """A run that goes on has chosen before, and reads none."""
     choice = Choice("n1", "chosen by run r1", ProofKind.BEST, 0, 0, 0, (), ("n1",))
     assert choice_lines(choice, Remedy.RESET) == ["Survivor: n1: chosen by run r1."]
 
 
-def test_one_waits_has_and_several_have() -> None:
+def test_the_quorum_step_uses_singular_and_plural_correctly() -> None:
     one, two = (AwaitQuorum("n1", None, "", nodes) for nodes in (("n1",), ("n1", "n2")))  # type: ignore[arg-type]
     assert "until n1 has elected" in one.explain(Containers()).title
     assert "until n1, n2 have elected" in two.explain(Containers()).title
 
 
-def test_what_blocks_is_not_told_twice() -> None:
+def test_a_blocking_finding_is_printed_once() -> None:
     survey = FakeFleet.broken(3).survey()
     told = diagnose(survey, RecoverOptions())
     same = [
@@ -135,7 +135,7 @@ def test_a_node_is_named_once() -> None:
     ]
 
 
-def test_no_plan_of_an_ill_cluster_says_what_waits() -> None:
+def test_nothing_to_do_on_a_degraded_cluster_names_the_required_action() -> None:
     survey = FakeFleet.broken(3).survey()
     told = replace(diagnose(survey, RecoverOptions()), remedy=Remedy.NONE, verdict=Verdict.DEGRADED, why="n3 is away")
     waits = Finding(Severity.WARNING, "n3", "member-unhealthy", "n3 is away", "bring n3 back", waits=True)
@@ -150,7 +150,7 @@ def test_no_plan_of_an_ill_cluster_says_what_waits() -> None:
     assert well.lines == ["Nothing to do: n3 is away."]
 
 
-def test_the_last_of_no_runs() -> None:
+def test_the_last_option_without_runs_is_an_input_error() -> None:
     with pytest.raises(InputError, match=r"^--last: there is no run on any node$"):
         match_run(LAST, (), where="on any node")
 
@@ -160,7 +160,7 @@ COMMAND = "cat /var/lib/etcd/member/snap/db | sha256sum && printf '%s %s' one tw
 
 @pytest.mark.parametrize("width", range(44, 140, 7))
 @pytest.mark.parametrize("before", ["", "on n1: ", "to go on from n1, n2, n3, which is a long way to go: "])
-def test_a_command_that_has_no_room_on_a_line_can_be_pasted_as_it_stands(width: int, before: str) -> None:
+def test_a_wrapped_command_can_still_be_pasted(width: int, before: str) -> None:
     """A shell reads the lines as the one command, wherever they were broken."""
     lines = wrapped(f"{before}`{COMMAND}`, then `fleetrecover recover`", width, "  → ", "    ")
     assert all(len(line) <= width for line in lines)

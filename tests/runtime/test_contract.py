@@ -78,7 +78,7 @@ def service(*, variables: bool = False) -> Definition:
         pytest.param(Processes(), plain_process(), id="process"),
     ],
 )
-def test_definitions(rt: Any, own: Definition) -> None:
+def test_each_runtimes_definitions_meet_the_contract(rt: Any, own: Definition) -> None:
     contract.definitions(rt, own, PASSWORD)
 
 
@@ -96,7 +96,7 @@ def test_a_host_has_the_runtime_that_the_inventory_gives_it() -> None:
     assert set(KINDS) <= set(CHOICES["runtime"])
 
 
-def test_who_restores_a_members_own_database() -> None:
+def test_no_runtime_needs_a_manual_restore_of_a_members_database() -> None:
     assert Containers().restored_by_hand(container(), "/d/member/snap/db") == ""
     assert Systemd().restored_by_hand(service(), "/d/member/snap/db") == ""
     assert StaticPods().restored_by_hand(None, "/d/member/snap/db") == ""

@@ -70,7 +70,7 @@ def test_no_message_spells_a_command_that_changes_something():
 
 
 @pytest.mark.long
-def test_only_that_module_uses_a_runtimes_changing_commands():
+def test_only_the_manual_commands_module_uses_a_runtimes_changing_commands():
     used = [
         f"{module}:{node.lineno}"
         for module in MODULES

@@ -45,7 +45,7 @@ def test_an_unrelated_etcd_is_left_out(other):
 
 
 @pytest.mark.parametrize("other", OTHERS, ids=lambda one: one.name)
-def test_it_is_not_taken_for_the_member_where_that_was_removed(other):
+def test_an_unrelated_etcd_is_not_taken_for_a_member_whose_container_was_removed(other):
     found = {"n1": (other,), "n2": (member(number=2),)}
     assert across_hosts(found, dict.fromkeys(found, "etcd")) == {**found, "n1": ()}
 
@@ -61,7 +61,7 @@ def test_it_is_not_taken_for_the_member_where_that_was_removed(other):
     ],
     ids=lambda one: one.name,
 )
-def test_one_that_is_ours_or_in_the_members_way_counts(second):
+def test_an_etcd_that_a_run_created_or_that_conflicts_with_the_member_is_included(second):
     assert of_one_cluster((member(), second), "etcd", {"scripted": ["/var/lib"]}) == (member(), second)
 
 

@@ -32,7 +32,7 @@ def changed(**own: Any) -> Mapping[str, Any]:
     return pod
 
 
-def test_a_manifest_written_anew_says_the_same() -> None:
+def test_a_pod_manifest_round_trips() -> None:
     spec = definition(POD, "etcd", "always")
     assert yaml.safe_load(written(spec)) == yaml.safe_load(TEXT)
     assert (spec.network, spec.restart, spec.image) == ("host", "always", "registry.k8s.io/etcd:3.5.16-0")
@@ -53,7 +53,7 @@ def test_another_host_gets_its_own_name_and_addresses() -> None:
     assert f"kubeadm.kubernetes.io/etcd.advertise-client-urls: https://{host.address}:2379" in text
 
 
-def test_one_of_ours_is_known_by_its_labels() -> None:
+def test_an_isolated_pod_keeps_its_run_labels_in_the_manifest() -> None:
     rt = StaticPods()
     copied = rt.quarantined(definition(POD, "etcd", "always"), name="c", data="/copy", wal=None, run="r1")
     again = definition(parse(written(copied), "c"), "c", "no")  # type: ignore[arg-type]
@@ -76,16 +76,16 @@ def test_one_of_ours_is_known_by_its_labels() -> None:
         ({**POD, "spec": {"containers": [{"command": ["sleep"]}]}}, "runs no etcd"),
     ],
 )
-def test_what_cannot_be_reproduced_is_named(pod: Mapping[str, Any], said: str) -> None:
+def test_an_unreproducible_pod_setting_is_named(pod: Mapping[str, Any], said: str) -> None:
     with pytest.raises(Unsupported, match=said):
         definition(pod, "etcd", "always")
 
 
-def test_an_image_is_taken_whole() -> None:
+def test_saving_an_image_uses_the_image_size_limit() -> None:
     assert StaticPods().save_image("etcd:1").most == bounds.IMAGE, "an answer ends after some megabytes"
 
 
-def test_who_is_an_etcd() -> None:
+def test_an_etcd_pod_is_distinguished_from_other_manifests() -> None:
     apiserver = {"spec": {"containers": [{"command": ["kube-apiserver", "--etcd-servers=https://127.0.0.1:2379"]}]}}
     assert etcd_in(apiserver) is None and etcd_in(POD) is not None
     for text in ("a: [", "null", "spec: 3", "[]", "a: &a [*a]"):
@@ -93,7 +93,7 @@ def test_who_is_an_etcd() -> None:
             parse(text, "x")
 
 
-def test_what_is_run_for_a_while_is_told_as_its_node_runs_it() -> None:
+def test_a_temporary_pod_is_shown_with_its_nodes_runtime_command() -> None:
     rt = StaticPods()
     for engine, words in (
         ("containerd", "ctr -n k8s.io run -d --label "),
@@ -109,7 +109,7 @@ def test_what_is_run_for_a_while_is_told_as_its_node_runs_it() -> None:
         assert ("--network=none" in rt.shown(copy)) == (engine != "containerd") and "--net-host" not in rt.shown(copy)
 
 
-def test_crio_without_podman_is_looked_at_and_not_recovered() -> None:
+def test_crio_without_podman_cannot_be_fenced() -> None:
     rt = StaticPods()
     assert "install podman" in rt.cannot_fence(f"CRI-O 1.33.4{pods.NO_PODMAN}")
     assert not rt.cannot_fence("CRI-O 1.33.4") and not rt.cannot_fence("containerd 1.7.2")
@@ -124,11 +124,11 @@ def test_crio_without_podman_is_looked_at_and_not_recovered() -> None:
         ("connect: permission denied", "sudo = true"),
     ],
 )
-def test_an_engine_that_does_not_answer(said: str, typed: str) -> None:
+def test_an_unresponsive_runtime_gets_a_matching_hint(said: str, typed: str) -> None:
     assert typed in StaticPods().hand.when_mute(said, str)
 
 
-def test_one_that_is_not_root_is_not_reset_but_can_be_reseeded() -> None:
+def test_a_non_root_pod_can_be_reseeded_but_not_reset() -> None:
     rt, own = StaticPods(), definition(changed(securityContext={"runAsUser": 1001}), "etcd", "always")
     with pytest.raises(Unsupported, match="user 1001"):
         rt.quarantined(own, name="c", data="/copy", wal=None, run="r1")

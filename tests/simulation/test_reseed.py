@@ -19,7 +19,7 @@ def played(histories: int, rules: Rules | None = None, *, until_wrong: bool = Fa
 
 
 @pytest.mark.long
-def test_nothing_that_was_promised_is_lost_and_nothing_since() -> None:
+def test_simulated_reseeds_lose_no_guaranteed_or_later_write() -> None:
     seen = played(800)
     assert seen.failures == []
     assert seen.wrong == 0
@@ -32,7 +32,7 @@ def test_nothing_that_was_promised_is_lost_and_nothing_since() -> None:
 
 
 @pytest.mark.slow
-def test_the_same_in_many_more() -> None:
+def test_a_long_simulation_of_reseeds_loses_no_guaranteed_write() -> None:
     """`make generated` plays 100,000."""
     count = int(os.environ.get("FLEETRECOVER_RESEEDS", "5000"))
     seen = played(count, name="nightly")

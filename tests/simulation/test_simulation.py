@@ -36,7 +36,7 @@ IN_A_THOUSAND = {
 
 @pytest.mark.long
 @pytest.mark.parametrize("thousands", [1, pytest.param(3, marks=pytest.mark.slow)])
-def test_no_acknowledged_write_is_lost_where_the_choice_says_so(thousands: int) -> None:
+def test_a_provably_complete_choice_loses_no_acknowledged_write(thousands: int) -> None:
     counted = Count()
     for number in range(1000 * thousands):
         history(f"check-{number}", counted)
@@ -48,7 +48,7 @@ def test_no_acknowledged_write_is_lost_where_the_choice_says_so(thousands: int) 
 
 
 @pytest.mark.parametrize("seed", ["77-19355", "2436538994-68560", "2436538994-72949"])
-def test_histories_that_once_went_wrong(seed: str) -> None:
+def test_regression_histories_with_repeated_disk_loss_pass(seed: str) -> None:
     """Each of 100,000: disks emptied or put back twice and thrice, so that decided entries were decided anew."""
     count = Count()
     history(seed, count)
@@ -56,7 +56,7 @@ def test_histories_that_once_went_wrong(seed: str) -> None:
 
 
 @pytest.mark.parametrize("seed", ["20261225-10041", "20261225-18441", "20261225-81", "20261225-2113"])
-def test_traces_that_the_judge_had_overlooked_too(seed: str) -> None:
+def test_regression_histories_with_hidden_resets_and_foreign_disks_pass(seed: str) -> None:
     """A reset that only another log shows, one of the first term; a stranger's disk, a vote for a stranger."""
     count = Count()
     history(seed, count)
@@ -70,7 +70,7 @@ def test_a_second_learner_that_only_one_log_has_in_its_snapshot_is_no_fork(seed:
     assert (count.failures, count.contradictions) == ([], 0)
 
 
-def test_a_seam_behind_a_snapshot_is_told_by_no_log() -> None:
+def test_divergence_hidden_by_a_snapshot_is_outside_the_guarantee() -> None:
     """Two emptied disks of three have decided anew, and the third went on with them right where its entries begin.
 
     Writes are lost whoever is chosen, and it is called complete: a limit of the proof, which docs/data-loss.md names.
@@ -100,7 +100,7 @@ def lost(monkeypatch: pytest.MonkeyPatch, histories: int = 1500) -> bool:
         pytest.param(lambda log: (log.configuration_at_end.voters,), id="only the membership at the end"),
     ],
 )
-def test_the_model_finds_the_fault_of_fewer_electorates(
+def test_the_model_catches_a_rule_that_checks_too_few_voter_sets(
     weaker: Callable[[Log], Electorates], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     whole = electorates.combined_commit
@@ -111,7 +111,7 @@ def test_the_model_finds_the_fault_of_fewer_electorates(
     assert lost(monkeypatch)
 
 
-def test_the_model_finds_the_fault_of_believing_a_snapshot(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_model_catches_a_rule_that_trusts_a_snapshots_voters(monkeypatch: pytest.MonkeyPatch) -> None:
     """Nobody knows who voted before, and it is called complete all the same."""
     whole = electorates.combined_commit
 
@@ -122,14 +122,14 @@ def test_the_model_finds_the_fault_of_believing_a_snapshot(monkeypatch: pytest.M
     assert lost(monkeypatch, 6000)
 
 
-def test_the_model_finds_the_fault_of_believing_bare_disks(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_model_catches_a_rule_that_trusts_newly_bootstrapped_disks(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(candidates, "is_bootstrap_only", lambda log: False)
     monkeypatch.setattr(raft_logs, "is_bootstrap_only", lambda log: False)
     monkeypatch.setattr(choice, "is_bootstrap_only", lambda log: False)
     assert lost(monkeypatch)
 
 
-def test_the_model_finds_the_fault_of_accusing_too_soon(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_model_catches_a_rule_that_disqualifies_by_one_voter_set(monkeypatch: pytest.MonkeyPatch) -> None:
     """By one electorate instead of all."""
     monkeypatch.setattr(electorates, "before_last_change", lambda log, index, after=0: ())
     monkeypatch.setattr(candidates, "before_last_change", lambda log, index, after=0: ())
@@ -138,7 +138,9 @@ def test_the_model_finds_the_fault_of_accusing_too_soon(monkeypatch: pytest.Monk
 
 @pytest.mark.slow
 @pytest.mark.parametrize("database", [True, False])
-def test_logs_that_are_read_by_their_snapshot_records_alone(monkeypatch: pytest.MonkeyPatch, database: bool) -> None:
+def test_wals_without_snap_files_need_the_databases_removed_members(
+    monkeypatch: pytest.MonkeyPatch, database: bool
+) -> None:
     """As etcd 3.7 starts without .snap files. Who was removed stands in the database; without it sound disks are accused."""
     monkeypatch.setattr(judge, "log_of", partial(log_of, by_record=True, database=database))
     assert lost(monkeypatch) is not database

@@ -95,7 +95,7 @@ def begun_anew(cluster: Cluster, tampered: bool) -> Sequence[int]:
         (begun_anew, "refilled after a wipe"),
     ],
 )
-def test_what_no_disk_tells_is_named_as_a_condition(
+def test_a_loss_that_no_disk_can_show_is_stated_as_a_condition_of_the_proof(
     past: Callable[[Cluster, bool], Sequence[int]], condition: str
 ) -> None:
     sound, twin = Cluster(3, random.Random()), Cluster(3, random.Random(), tampered=[past.__name__])

@@ -38,7 +38,7 @@ def take(data: bytes, name: str = NAME, limit: int = archive.MAX_SIZE) -> tuple[
     ],
     ids=range(7),
 )
-def test_every_kind_gives_the_database(data: bytes, name: str, kind: ArchiveKind) -> None:
+def test_every_archive_format_yields_the_database(data: bytes, name: str, kind: ArchiveKind) -> None:
     done, out = take(data, name)
     assert done.kind is kind
     assert out in (WHOLE, WHOLE[:-32])
@@ -69,12 +69,12 @@ def test_every_kind_gives_the_database(data: bytes, name: str, kind: ArchiveKind
     ],
     ids=range(18),  # the bytes hold the time at which they were packed
 )
-def test_what_is_no_snapshot_is_refused_with_the_reason(data: bytes, reason: str) -> None:
+def test_a_file_that_is_no_snapshot_is_refused_with_the_reason(data: bytes, reason: str) -> None:
     with pytest.raises(FormatError, match=reason):
         take(data, f"{NAME}.zip")
 
 
-def test_a_bomb_is_refused_by_what_it_announces(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_zip_bomb_is_refused_by_its_declared_size(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(archive, "BOMB_SIZE", 1 << 20)
     with pytest.raises(FormatError, match="bomb"):
         take(zip_of((f"/backup/{NAME}", WHOLE[:4096] + bytes(8 << 20))), f"{NAME}.zip")
@@ -101,7 +101,7 @@ def test_a_gzip_bomb_is_cut_at_the_limit() -> None:
     assert len(sink.getvalue()) <= 2 << 20
 
 
-def test_what_we_pack_is_what_rke_looks_for() -> None:
+def test_a_packed_zip_has_the_entry_that_rke_expects() -> None:
     sink = io.BytesIO()
     pack(io.BytesIO(WHOLE), sink, NAME, len(WHOLE))
     with zipfile.ZipFile(sink) as made:
@@ -135,15 +135,15 @@ def test_a_flipped_bit_never_gives_another_database(at: int, bit: int) -> None:
 
 
 @pytest.mark.parametrize("name", ["", ".", "..", "a/b", "../x", "-x", ".x", "a b", "a\nb", "x" * 300, "ä", "$(id)"])
-def test_names_that_cannot_be_given(name: str) -> None:
+def test_invalid_snapshot_names_are_refused(name: str) -> None:
     with pytest.raises(InputError):
         check_name(name)
 
 
 @pytest.mark.parametrize("name", [NAME, "c-abcde-rl-xyz_2020-01-01T00:00:00Z", "a.zip", "x@y+z=1"])
-def test_names_that_can_be_given(name: str) -> None:
+def test_valid_snapshot_names_are_accepted(name: str) -> None:
     assert check_name(name) == name.removesuffix(".zip")
 
 
-def test_recognise_needs_only_the_head() -> None:
+def test_the_format_is_recognised_from_the_first_bytes() -> None:
     assert recognise(WHOLE[:128], len(WHOLE), "x") is ArchiveKind.BARE

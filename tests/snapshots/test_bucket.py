@@ -151,7 +151,7 @@ def test_a_wrong_key_is_named_but_not_shown(server, monkeypatch, variable, cause
         ("s3://backups", "does not name an object"),
     ],
 )
-def test_a_wrong_url(server, tmp_path, url, cause):
+def test_a_wrong_url_is_refused_and_leaves_no_file(server, tmp_path, url, cause):
     with pytest.raises(InputError, match=cause):
         obtain_url(fleet_of(server.settings), LocalTransport(), url, tmp_path)
     assert not (tmp_path / "fetched").exists()
@@ -213,7 +213,7 @@ def test_prune_tells_clusters_of_one_name_apart_and_keeps_uploads_without_an_id(
     assert [row.first.path for row in pruning.rows] == [urls[2]]
 
 
-def test_another_clusters_uploads_are_neither_advised_nor_hide_ours(server, tmp_path):
+def test_another_clusters_uploads_are_not_advised_and_do_not_hide_this_clusters(server, tmp_path):
     """The test snapshots have one member, at http://1:2380."""
     here = survey(node(1))
     fleet, at_1 = fleet_of(server.settings), survey(replace(node(1), host=Host("etcd1", "1")))

@@ -57,12 +57,12 @@ FILES = (
         ("2019-99-05T10:11:12Z_etcd", None),
     ],
 )
-def test_times_in_names(name: str, moment: str | None) -> None:
+def test_times_are_parsed_from_snapshot_names(name: str, moment: str | None) -> None:
     time = named_time(name)
     assert (time.isoformat() if time else None) == moment
 
 
-def test_rows() -> None:
+def test_identical_snapshots_on_several_hosts_share_a_row() -> None:
     made = make_catalogue(FILES, BEST)
     assert len(made.rows) == 6
     assert made.newest is not None
@@ -74,7 +74,7 @@ def test_rows() -> None:
     assert both.places == ("etcd2", "etcd3")
 
 
-def test_select() -> None:
+def test_select_finds_a_snapshot_by_name_and_refuses_damaged_ones() -> None:
     made = make_catalogue(FILES, BEST)
     assert select(made, "2020-01-01T00:00:00Z_etcd").first.identity == "b" * 64
     assert select(made, "2020-01-01T00:00:00Z_etcd@etcd1").first.identity == "a" * 64
@@ -89,7 +89,7 @@ def test_select() -> None:
         select(made, "odd")
 
 
-def test_what_recover_says() -> None:
+def test_a_snapshot_is_advised_only_if_it_is_ahead_or_no_wal_is_readable() -> None:
     assert snapshot_finding(make_catalogue(FILES, BEST), log_readable=True) is None
     ahead = snapshot_finding(make_catalogue(FILES, LatestData("etcd1", 50, None)), log_readable=True)
     assert ahead is not None
@@ -105,7 +105,7 @@ def test_what_recover_says() -> None:
     assert snapshot_finding(Catalogue((), None), log_readable=True) is None
 
 
-def test_prune_keeps_points_in_time_and_never_the_last() -> None:
+def test_prune_counts_points_in_time_and_never_removes_the_latest() -> None:
     made = make_catalogue(FILES, BEST)
     gone = superfluous(made, 1, 0, datetime(2020, 1, 3, tzinfo=UTC))
     assert {row.first.identity[0] for row in gone.rows} == {"a", "b"}
@@ -113,7 +113,7 @@ def test_prune_keeps_points_in_time_and_never_the_last() -> None:
     assert not superfluous(made, 1, 86400 * 9, datetime(2020, 1, 3, tzinfo=UTC)).rows
 
 
-def test_a_directory_here(tmp_path: Path) -> None:
+def test_a_local_directory_is_listed_with_each_files_state(tmp_path: Path) -> None:
     whole = snapshot()
     (tmp_path / "a.zip").write_bytes(rke_zip("a", whole))
     (tmp_path / "bare").write_bytes(whole)

@@ -39,7 +39,9 @@ def lying(tmp_path: Path, data: bytes) -> str:
 @pytest.mark.parametrize(
     "data", [etcd_db(10), snapshot(10)], ids=["as etcd has it", "a snapshot that was copied into place"]
 )
-def test_it_gets_its_checksum_and_nothing_changes_there(members: MemberFetcher, tmp_path: Path, data: bytes) -> None:
+def test_a_members_database_is_fetched_with_a_checksum_and_left_unchanged(
+    members: MemberFetcher, tmp_path: Path, data: bytes
+) -> None:
     path = lying(tmp_path, data)
     found = members.database("etcd1", path)
     assert (found.content.state, found.content.identity) == (
@@ -50,7 +52,7 @@ def test_it_gets_its_checksum_and_nothing_changes_there(members: MemberFetcher, 
     assert Path(path).read_bytes() == data
 
 
-def test_what_is_away_is_not_said_to_be_gone(members: MemberFetcher, tmp_path: Path) -> None:
+def test_an_unreachable_host_is_not_reported_as_a_missing_file(members: MemberFetcher, tmp_path: Path) -> None:
     away = replace(node(1), reachable=False, problem=Problem("unreachable", "etcd1: did not answer"))
     with pytest.raises(Undetermined, match="etcd1: did not answer; nothing was changed"):
         replace(members, survey=survey(away)).database("etcd1", lying(tmp_path, etcd_db(3)))
@@ -58,13 +60,13 @@ def test_what_is_away_is_not_said_to_be_gone(members: MemberFetcher, tmp_path: P
         members.database("etcd1", "/no/member/snap/db")
 
 
-def test_what_is_no_database_is_refused_with_what_to_do(members: MemberFetcher, tmp_path: Path) -> None:
+def test_an_unreadable_database_is_refused_with_a_hint(members: MemberFetcher, tmp_path: Path) -> None:
     with pytest.raises(Refused, match="could not be read") as told:
         members.database("etcd1", lying(tmp_path, bytes(8192)))
     assert "docker stop" in (told.value.hint or "")
 
 
-def test_only_a_members_database_is_meant() -> None:
+def test_only_a_members_database_path_is_recognised_as_one() -> None:
     assert named_member(SEEN, "etcd2:/srv/x/member/snap/db") == ("etcd2", "/srv/x/member/snap/db")
     for other in (
         "etcd3:/srv/x/member/snap/db",

@@ -27,7 +27,7 @@ def test_only_the_keys_of_live_objects_count(tmp_path: Path) -> None:
     assert found == KubernetesContent(None, {"aescbc:old": 1, "kms:vault": 1})
 
 
-def test_the_last_lease_renewal_dates_it(tmp_path: Path) -> None:
+def test_the_last_lease_renewal_dates_the_snapshot(tmp_path: Path) -> None:
     def lease(seconds: int) -> tuple[bytes, bytes]:
         spec = bytes_field(2, bytes_field(4, varint_field(1, seconds)))
         return b"/registry/leases/kube-system/a", b"k8s\0" + bytes_field(2, spec)

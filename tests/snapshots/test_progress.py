@@ -35,7 +35,7 @@ print("between", flush=True)
 """
 
 
-def test_a_terminal_shows_what_goes_where_and_how_far() -> None:
+def test_a_terminal_shows_transfer_progress_per_host() -> None:
     told = seen(PROGRAM)
     assert told.screens[0].splitlines()[1:] == [
         "  etcd1  transferring data  [###       ] 3.0 MB of 10 MB, 0 s left",
@@ -44,6 +44,6 @@ def test_a_terminal_shows_what_goes_where_and_how_far() -> None:
     assert told.screens[-1] == "between"
 
 
-def test_no_terminal_no_bytes() -> None:
+def test_no_progress_is_printed_without_a_terminal() -> None:
     done = subprocess.run([sys.executable, "-c", PROGRAM], capture_output=True, text=True, timeout=60, check=True)
     assert (done.stdout, done.stderr) == ("between\n", "")

@@ -73,7 +73,7 @@ def test_random_fleets_keep_the_newest_of_each_node() -> None:
             assert len(places) == len(set(places)), "one of each node"
 
 
-def test_what_is_ahead_of_the_cluster_that_serves_is_not_superfluous() -> None:
+def test_snapshots_ahead_of_the_live_cluster_are_not_pruned() -> None:
     """All disks were emptied, and the schedule has gone on since: these are what is left of it."""
     files = [replace(file("etcd1", scheduled(k * HOURS)), revision=9 if k < 3 else 2) for k in range(8)]
     found = superfluous(make_catalogue(files), 2, 0, NOW, HOURS, 4)
@@ -83,7 +83,7 @@ def test_what_is_ahead_of_the_cluster_that_serves_is_not_superfluous() -> None:
     assert superfluous(make_catalogue(files), 2, 0, NOW, HOURS, 9).ahead == ()
 
 
-def test_two_of_one_node_are_two_points_however_near() -> None:
+def test_two_snapshots_of_one_node_are_always_two_points_in_time() -> None:
     made = make_catalogue([file("etcd1", scheduled(0)), file("etcd1", scheduled(1)), file("etcd2", scheduled(1))])
     assert [len(point) for point in points_in_time(made.rows, HOURS, NOW)] == [2, 1]
 
@@ -96,20 +96,20 @@ def test_one_name_on_several_nodes_is_one_point() -> None:
     assert {row.names[0] for row in superfluous(made, 1, 0, NOW).rows} == {name}
 
 
-def test_names_of_others_are_not_joined_by_their_time() -> None:
+def test_differently_named_foreign_snapshots_are_not_grouped_by_time() -> None:
     made = make_catalogue([file("etcd1", "a_2026-01-01T00:00:00Z"), file("etcd2", "b_2026-01-01T00:00:01Z")])
     assert len(points_in_time(made.rows, HOURS, NOW)) == 2
 
 
 @pytest.mark.parametrize("keep", [0, -1, 1])
-def test_the_newest_is_never_superfluous(keep: int) -> None:
+def test_the_newest_snapshot_is_never_pruned(keep: int) -> None:
     made = fleet_of(HOURS, 3, {"etcd1": 0.0})
     found = superfluous(made, keep, 0, NOW, HOURS)
     assert made.newest in found.kept
     assert len(found.kept) == 1
 
 
-def test_the_newest_whole_one_stays_though_a_damaged_one_is_newer() -> None:
+def test_the_newest_intact_snapshot_stays_if_a_damaged_one_is_newer() -> None:
     made = make_catalogue([file("etcd1", scheduled(0)), file("etcd1", scheduled(HOURS), state=SnapshotState.DAMAGED)])
     found = superfluous(made, 1, 0, NOW, HOURS)
     assert not found.rows
@@ -130,12 +130,12 @@ def test_the_newest_whole_one_stays_though_a_damaged_one_is_newer() -> None:
         ("c-abcde-ml-xyz12_2020-03-01T04:00:00Z.zip", False),
     ],
 )
-def test_which_names_programs_give(name: str, program: bool) -> None:
+def test_automatic_snapshot_names_are_recognised(name: str, program: bool) -> None:
     [row] = make_catalogue([file("etcd1", name)]).rows
     assert automatic(row) is program
 
 
-def test_what_somebody_named_goes_only_if_that_is_said() -> None:
+def test_manually_named_snapshots_are_pruned_only_on_request() -> None:
     files = [file("etcd1", "before-upgrade_2020-01-01T00:00:00Z"), *(file("etcd1", scheduled(n)) for n in range(3))]
     found = superfluous(make_catalogue(files), 1, 0, NOW, HOURS)
     assert [row.names[0] for row in found.by_hand] == ["before-upgrade_2020-01-01T00:00:00Z"]
@@ -164,13 +164,13 @@ def looked(monkeypatch: pytest.MonkeyPatch, *nodes: Any, problems: tuple[tuple[s
     return flow.plan(seen.fleet, None, 1, 0, lambda *_: None)  # type: ignore[arg-type]
 
 
-def test_the_interval_is_the_nodes_own(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_prune_uses_the_schedule_interval_of_the_nodes(monkeypatch: pytest.MonkeyPatch) -> None:
     nodes = [node(n, status=status(n, healthy=True, leader=1)) for n in (1, 2, 3)]
     found = looked(monkeypatch, *nodes)
     assert (len(found.rows), len(found.kept)) == (3, 3)
 
 
-def test_nothing_goes_without_quorum_or_without_the_whole_picture(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_prune_is_refused_without_quorum_or_a_complete_listing(monkeypatch: pytest.MonkeyPatch) -> None:
     healthy = node(1, status=status(1, healthy=True, leader=1))
     with pytest.raises(Refused, match="no quorum"):
         looked(monkeypatch, node(1), node(2))
@@ -220,7 +220,7 @@ def prune(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -
 MINE, OURS = "mine_2020-01-01T00:00:00Z", scheduled(0)
 
 
-def test_it_is_asked_apart(prune: Any) -> None:
+def test_manually_named_snapshots_get_a_separate_prompt(prune: Any) -> None:
     assert prune("prod", "prod")[0] == [OURS, MINE]
     names, out, err = prune("prod", "no")
     assert names == [OURS], "the other answer was no"
@@ -229,7 +229,7 @@ def test_it_is_asked_apart(prune: Any) -> None:
     assert "removed: 1 snapshot, 1 file; 2 snapshots kept" in out
 
 
-def test_with_yes_they_stay_unless_that_is_said_too(prune: Any) -> None:
+def test_yes_spares_manually_named_snapshots_without_the_by_hand_option(prune: Any) -> None:
     names, out, err = prune(yes="prod", terminal=False)
     assert names == [OURS]
     assert "--by-hand" in err

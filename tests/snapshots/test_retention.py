@@ -15,7 +15,7 @@ from tests.fakes.local import LocalTransport
 from tests.snapshots.test_prune import HOURS, START, file, scheduled
 
 
-def test_prune_keeps_the_last_snapshots_from_before_the_cluster_was_emptied(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_prune_keeps_the_last_snapshots_from_before_the_cluster_was_wiped(monkeypatch: pytest.MonkeyPatch) -> None:
     """Scheduled snapshots of a rebootstrapped, empty cluster must not displace the last ones that hold data."""
     said = replace(surveys.status(1, healthy=True, leader=1), revision=3)
     seen = surveys.survey(surveys.node(1, status=said, members=surveys.members(1)))
@@ -30,7 +30,7 @@ def test_prune_keeps_the_last_snapshots_from_before_the_cluster_was_emptied(monk
     assert not [row.first.revision for row in gone if (row.first.revision or 0) > 3]
 
 
-def test_prune_does_not_take_snapshots_of_a_clock_that_was_ahead_for_the_youngest() -> None:
+def test_prune_treats_future_dated_snapshots_as_the_oldest() -> None:
     """Snapshots that are dated in the future count as the oldest."""
     ahead = [replace(file("etcd1", scheduled((hour + 8760) * HOURS)), revision=100 + hour) for hour in range(6)]
     since = [replace(file("etcd1", scheduled(hour * HOURS)), revision=100 + hour) for hour in range(6, 18)]
@@ -39,7 +39,7 @@ def test_prune_does_not_take_snapshots_of_a_clock_that_was_ahead_for_the_younges
     assert max(row.first.revision or 0 for row in gone) < 117, "the last snapshot that was taken goes"
 
 
-def test_the_youngest_snapshot_is_named_too_where_an_older_one_has_more_revisions() -> None:
+def test_the_latest_snapshot_is_also_named_if_an_older_one_has_a_higher_revision() -> None:
     """After a restore without a revision bump, the latest snapshot can have a lower revision than an older one."""
     files = [
         replace(file("etcd1", scheduled(0)), revision=50_000),

@@ -26,7 +26,7 @@ from tests.commands.test_snapshots import Node
 from tests.snapshots.systemd import NotPossible, systemd
 
 
-def test_the_units_say_what_is_wanted() -> None:
+def test_the_service_and_timer_units_have_the_expected_settings() -> None:
     """It looks every minute at the most, however long the interval, so that a node that was off catches up."""
     paths = SchedulePaths("/opt/rke/etcd-snapshots")
     units = systemd_units(paths, 12 * 3600)
@@ -67,7 +67,7 @@ def wait(check: Callable[[], bool], what: str, seconds: float = 60) -> None:
 
 @pytest.mark.lab
 @pytest.mark.slow
-def test_a_real_systemd_runs_it(tmp_path: Path) -> None:
+def test_the_schedule_runs_under_real_systemd(tmp_path: Path) -> None:
     """Taken every second, two kept; none removed while none succeeds; on after a reboot; gone when taken away."""
     shared = tmp_path / "shared"
     shared.mkdir()
@@ -118,7 +118,7 @@ def test_a_real_systemd_runs_it(tmp_path: Path) -> None:
 @pytest.mark.lab
 @pytest.mark.slow
 @pytest.mark.skipif(shutil.which("cron") is None, reason="needs cron")
-def test_a_real_cron_runs_it(tmp_path: Path) -> None:
+def test_the_schedule_runs_under_real_cron(tmp_path: Path) -> None:
     """Cron looks once a minute."""
     shared = tmp_path / "shared"
     shared.mkdir()

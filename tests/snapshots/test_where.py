@@ -41,7 +41,7 @@ MADE = make_catalogue(
         (f"{ZIP}@etcd1", "a"),
     ],
 )
-def test_a_path_on_the_nodes_means_what_lies_there(wanted: str, identity: str) -> None:
+def test_a_path_on_the_nodes_selects_the_snapshot_stored_there(wanted: str, identity: str) -> None:
     assert select(MADE, named_by_path(MADE, wanted, DIRECTORY)).first.identity == identity * 64
 
 
@@ -58,14 +58,14 @@ def test_a_path_on_the_nodes_means_what_lies_there(wanted: str, identity: str) -
         f"{DIRECTORY}/../{ZIP}",
     ],
 )
-def test_a_path_that_is_nowhere_says_that_the_name_alone_will_do(wanted: str) -> None:
+def test_an_unknown_path_suggests_the_bare_snapshot_name(wanted: str) -> None:
     with pytest.raises(InputError, match="no such file here") as caught:
         named_by_path(MADE, wanted, DIRECTORY)
     assert "snapshot list" in str(caught.value.hint)
     assert "name without the path" in str(caught.value.hint)
 
 
-def test_a_file_here_comes_first(tmp_path: Path) -> None:
+def test_only_an_existing_regular_file_counts_as_a_local_snapshot(tmp_path: Path) -> None:
     (tmp_path / "x.zip").write_bytes(b"x")
     assert local_file(str(tmp_path / "x.zip")) == tmp_path / "x.zip"
     assert local_file(str(tmp_path / "y.zip")) is None
@@ -90,7 +90,7 @@ def test_a_file_here_comes_first(tmp_path: Path) -> None:
         ("123456789012345678901234", None),
     ],
 )
-def test_times_as_others_write_them(name: str, moment: str | None) -> None:
+def test_times_in_other_tools_snapshot_names_are_parsed(name: str, moment: str | None) -> None:
     time = named_time(name)
     assert (time.isoformat() if time else None) == moment
 

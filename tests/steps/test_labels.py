@@ -58,7 +58,7 @@ def test_every_step_of_every_plan_has_a_limit_and_a_task_of_fab() -> None:
             assert step.tasks, name_of(step)
 
 
-def test_the_limits_are_those_that_are_kept() -> None:
+def test_retry_policies_use_the_declared_limits() -> None:
     assert (MEMBER_ADD_POLICY.tries, PROMOTE_POLICY.tries) == (limits.MEMBER, limits.PROMOTE)
 
 
@@ -78,7 +78,7 @@ def test_a_plan_can_be_done_task_by_task_as_each_says_which_is_next() -> None:
         assert told == "every step is done; next: `fleetrecover recover` verifies the cluster and finishes the run"
 
 
-def test_what_must_come_first_is_told_as_a_task() -> None:
+def test_a_prerequisite_is_named_as_a_fab_task() -> None:
     for _, plan in plans():
         _, first = single_step.ready(plan, "promote", None)
         assert first.startswith(("`fab fence` (", "`fab start` (")), first
@@ -96,13 +96,13 @@ def test_a_run_is_named_by_its_id_its_beginning_or_its_end(wanted: str) -> None:
     assert match_run(wanted, RUNS, where=WHERE) == RUNS[3]
 
 
-def test_the_whole_id_wins_and_last_is_the_youngest() -> None:
+def test_an_exact_run_id_wins_and_last_means_the_latest() -> None:
     assert match_run("r1", ["r1", "r11", "r111"], where=WHERE) == "r1"
     assert match_run(LAST, [*RUNS[3:], *RUNS[:3]], where=WHERE) == RUNS[6]
 
 
 @pytest.mark.parametrize("wanted", ["ab", "r2026", "3ab"])
-def test_too_little_names_nothing(wanted: str) -> None:
+def test_a_too_short_or_ambiguous_run_id_is_refused(wanted: str) -> None:
     assert len(wanted) < MIN_SUFFIX or wanted.startswith("r")
     with pytest.raises(InputError) as caught:
         match_run(wanted, RUNS, where=WHERE)
@@ -126,12 +126,12 @@ def test_an_unknown_run_lists_the_five_nearest() -> None:
         ("r2026", RUNS, "run r2026 is ambiguous: it matches 7 runs"),
     ],
 )
-def test_why_no_run_is_meant(wanted: str, runs: list[str], told: str) -> None:
+def test_an_unmatched_run_id_is_refused_with_the_reason(wanted: str, runs: list[str], told: str) -> None:
     with pytest.raises(InputError, match=told):
         match_run(wanted, runs, where=WHERE)
 
 
-def test_the_nearest_is_the_one_that_ends_like_it_and_of_equals_the_youngest() -> None:
+def test_similar_runs_are_ranked_by_suffix_and_then_by_recency() -> None:
     ends, timed = "r20260101T000000Z-1235", "r20260102T123400Z-12ff"
     assert nearest("1234", [timed, ends]) == (ends, timed)
     assert nearest("xxxx", RUNS) == tuple(reversed(RUNS[2:]))
@@ -141,7 +141,7 @@ def keep(run: str, **more: bool) -> RunDir:
     return RunDir(run, "/keep", RunManifest(run, "prod", "etcd1", "2026", "reset"), **more)  # type: ignore[arg-type]
 
 
-def test_the_last_run_is_the_youngest_that_is_not_undone_and_closed_ones_are_over() -> None:
+def test_last_selects_the_latest_run_that_is_not_undone() -> None:
     trial = RunDir("trial-9", "/keep", None)
     first, second = (
         node(1, keeps=(keep("r1", finished=True), keep("r2"), trial)),
@@ -155,7 +155,7 @@ def test_the_last_run_is_the_youngest_that_is_not_undone_and_closed_ones_are_ove
         find_run(survey(node(1, keeps=(keep("r3", undone=True),))), LAST)
 
 
-def test_where_no_node_can_be_reached_it_is_not_the_name_that_is_wrong() -> None:
+def test_unreachable_nodes_are_not_reported_as_an_unknown_run() -> None:
     away = node(1, reachable=False, problem=Problem("unreachable", "etcd1: no route"))
     with pytest.raises(Undetermined, match="etcd1: no route"):
         find_run(survey(away), "r1")
@@ -165,5 +165,5 @@ def test_where_no_node_can_be_reached_it_is_not_the_name_that_is_wrong() -> None
     ("number", "noun", "told"),
     [(0, "entry", "0 entries"), (1, "entry", "1 entry"), (2, "day", "2 days"), (1000, "member", "1,000 members")],
 )
-def test_one_and_many(number: int, noun: str, told: str) -> None:
+def test_counts_use_singular_and_plural(number: int, noun: str, told: str) -> None:
     assert counted(number, noun) == told

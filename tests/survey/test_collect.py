@@ -35,7 +35,7 @@ def early(*nodes: NodeFacts) -> set[str]:
 
 
 @pytest.mark.parametrize("leader_then", [0, 1])
-def test_a_leader_that_was_named_before_a_read_timed_out_is_asked_for_again(leader_then):
+def test_the_leader_is_queried_again_after_a_read_times_out(leader_then):
     led = live(2)["endpoint-status"]
     answers = {
         "containers": sound(2)["containers"].replace('"exited"', '"running"'),
@@ -61,25 +61,25 @@ def test_a_stopped_member_that_writes_its_database_past_its_wal_is_read_again(
 
 
 class TestReadAgain:
-    def test_one_whose_term_is_behind_a_vote_that_it_may_have_asked_for_a_moment_later(self) -> None:
+    def test_a_running_member_with_a_lower_term_is_reread(self) -> None:
         assert early(node(1, log(1, [(2, 14), (3, 1)], commit=14)), node(3, log(3, [(2, 14)], commit=13))) == {"etcd3"}
 
-    def test_one_that_lacks_what_a_peer_knows_to_be_decided(self) -> None:
+    def test_a_running_member_lacking_committed_entries_is_reread(self) -> None:
         assert early(node(1, log(1, [(2, 20)], commit=20)), node(2, log(2, [(2, 18)], commit=18))) == {"etcd2"}
 
-    def test_a_stopped_one_cannot_have_moved(self) -> None:
+    def test_a_stopped_member_is_not_reread(self) -> None:
         assert early(node(1, log(1, [(3, 20)])), node(2, log(2, [(2, 18)]), **STOPPED)) == set()
 
-    def test_nobody_while_the_cluster_serves(self) -> None:
+    def test_no_wal_is_reread_while_the_cluster_is_available(self) -> None:
         serving = node(1, log(1, [(3, 20)]), status=status(1, healthy=True, leader=1))
         assert early(serving, node(2, log(2, [(2, 18)]))) == set()
 
-    def test_nobody_where_all_agree_and_where_nothing_was_read(self) -> None:
+    def test_no_wal_is_reread_if_all_agree_or_none_was_read(self) -> None:
         assert early(node(1, log(1, [(2, 20)])), node(2, log(2, [(2, 20)]))) == set()
         assert early(node(1), node(2)) == set()
 
 
-def test_who_has_just_started_beside_others_that_serve() -> None:
+def test_a_member_that_just_started_beside_healthy_ones_counts_as_starting() -> None:
     """It may need a moment; one that has run for long without serving is ill, and one whose clock is ahead is as old."""
     serving = node(1, log(1, [(1, 3)]), status=status(1, healthy=True, leader=1))
 
@@ -116,7 +116,7 @@ def test_only_an_etcd_that_stayed_silent_during_the_election_wait_is_inspected_a
     assert seen.node("etcd1").containers[0].state == state
 
 
-def test_what_is_read_again_may_show_that_its_peer_was_read_early() -> None:
+def test_rereading_one_wal_can_trigger_a_reread_of_its_peer() -> None:
     """Two without a quorum take turns in asking for votes: each new term makes the other one's log look forgetful."""
     terms = {"etcd1": [4, 6], "etcd2": [3, 5, 6]}
 
@@ -129,7 +129,7 @@ def test_what_is_read_again_may_show_that_its_peer_was_read_early() -> None:
     assert {n.log.hard_state.term for n in fresh.values() if isinstance(n, NodeFacts) and n.log} == {6}
 
 
-def test_what_still_lacks_it_when_read_after_its_peer_is_not_read_for_ever() -> None:
+def test_a_wal_that_still_lags_is_reread_only_once() -> None:
     old = node(1, log(1, [(1, 3)], term=1))
     new = node(2, log(2, [(1, 3)], term=9))
     asked: list[frozenset[str]] = []
@@ -142,7 +142,7 @@ def test_what_still_lacks_it_when_read_after_its_peer_is_not_read_for_ever() -> 
     assert asked == [frozenset({"etcd1"})]
 
 
-def test_what_goes_on_taking_turns_is_not_read_for_ever() -> None:
+def test_rereads_are_limited_during_endless_elections() -> None:
     terms = {"etcd1": iter(range(2, 99, 2)), "etcd2": iter(range(1, 99, 2))}
     asked = 0
 
@@ -156,7 +156,7 @@ def test_what_goes_on_taking_turns_is_not_read_for_ever() -> None:
     assert asked == 1 + REREADS
 
 
-def test_one_segment_at_a_time_is_asked_for_and_held() -> None:
+def test_wal_segments_are_fetched_one_at_a_time() -> None:
     """A node's whole log at once would be as much memory as the node likes."""
     from fleetrecover.commands.probes import WalFile
     from fleetrecover.model import Command, Host, Result
@@ -190,7 +190,7 @@ def test_one_segment_at_a_time_is_asked_for_and_held() -> None:
     assert batches == [1, 1, 1, 1]  # the first asks for two outlines, which this node cannot make
 
 
-def test_restored_data_in_place_is_what_is_read_on_the_host_that_gave_the_snapshot_too() -> None:
+def test_after_a_restore_the_installed_data_is_read_on_the_source_host_too() -> None:
     """Else the undo counts what its original had beyond the snapshot as written since the restore."""
 
     def moved(name: str, kind: str) -> bool:

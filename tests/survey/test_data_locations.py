@@ -76,7 +76,7 @@ def test_data_that_is_in_no_mount_is_in_the_container_itself(name: str) -> None:
     assert found.inside == inside
 
 
-def test_data_in_a_mount_is_not() -> None:
+def test_data_in_a_mount_is_mapped_to_its_host_path() -> None:
     assert facts("etcd", "--data-dir=/data/x").inside == ""
     assert facts("etcd", "--data-dir=/data/x").data_path == "/var/lib/etcd/x"
 
@@ -94,19 +94,19 @@ APART: dict[str, Container] = {
 
 
 @pytest.mark.parametrize("name", APART)
-def test_a_wal_directory_of_its_own(name: str) -> None:
+def test_a_separate_wal_directory_is_mapped_to_its_host_path(name: str) -> None:
     found = APART[name]
     assert (found.data_path, found.wal_path) == ("/var/lib/etcd/d", "/var/lib/etcd/w")
 
 
-def test_one_that_is_where_it_is_anyway_is_not_apart() -> None:
+def test_a_wal_dir_at_the_default_path_is_not_separate() -> None:
     found = facts("etcd", "--data-dir=/data", "--wal-dir=/data/member/wal/")
     assert found.wal_path is None
     assert found.config is not None
     assert (found.config.wal_dir, found.config.wal_apart) == ("/data/member/wal", "")
 
 
-def test_what_cannot_be_rewritten_says_why_and_is_read_all_the_same() -> None:
+def test_a_command_that_cannot_be_rewritten_is_still_read_and_gives_the_reason() -> None:
     for found, said in (
         (APART["a file"], "--config-file=/data/c"),
         (APART["behind a shell"], "does not run etcd directly"),
@@ -130,7 +130,7 @@ def surveyed(**answers: Answer) -> tuple[FakeTransport, Any]:
     return transport, take_survey(fleet, transport, sleep=lambda _: None).node("etcd1")
 
 
-def test_the_file_is_read_from_the_host_and_bounded() -> None:
+def test_the_config_file_is_read_from_the_host_with_a_size_limit() -> None:
     document = json.dumps([inspected("etcd", "--config-file=/data/etcd.yml")])
     transport, node = surveyed(containers=document, file="name: n3\ndata-dir: /data/d\n")
     [asked] = [each for each in transport.asked if each.name == "file"]
@@ -138,7 +138,7 @@ def test_the_file_is_read_from_the_host_and_bounded() -> None:
     assert (node.containers[0].etcd_name, node.containers[0].data_path) == ("n3", "/var/lib/etcd/d")
 
 
-def test_the_wal_of_its_own_is_what_is_listed() -> None:
+def test_the_survey_reads_the_separate_wal_directory() -> None:
     document = json.dumps([inspected("etcd", "--data-dir=/data/d", "--wal-dir=/data/w")])
     writer = WalWriter(node_id=1, cluster_id=9).open()
     writer.entry(2, 1, put("k"))
@@ -156,7 +156,7 @@ def test_the_wal_of_its_own_is_what_is_listed() -> None:
     assert all("/var/lib/etcd/w/" in each.command.script for each in transport.asked if each.name == "wal-file")
 
 
-def test_what_is_only_forbidden_is_said_so_with_what_to_add() -> None:
+def test_a_permission_error_is_reported_with_a_hint_to_use_sudo() -> None:
     listing = "real=/var/lib/etcd\nwho=op (uid 1000)\nforbidden=/var/lib/etcd\nexists=1\nfree=1\n"
     _, node = surveyed(data_listing=listing)
     assert node.log_problem is not None
@@ -172,7 +172,7 @@ def test_data_in_the_container_is_not_looked_for_on_the_host() -> None:
     assert "data-listing" not in transport.names("etcd1")
 
 
-def test_who_else_starts_it_is_told_or_unknown() -> None:
+def test_supervisors_of_etcd_are_listed_or_marked_unknown() -> None:
     said = "units\ncron /etc/cron.d/etcd @reboot root docker start etcd\n"
     _, node = surveyed(starters=said)
     assert [each.name for each in node.starters] == ["/etc/cron.d/etcd"]
@@ -210,7 +210,7 @@ def listed(shell: list[str], data: Path, wal: str = "", *, root: bool = False) -
 @pytest.mark.parametrize(
     "shut", ["etcd", "etcd/member", "etcd/member/wal", "etcd/member/snap", "etcd/member/wal/0.wal", "."]
 )
-def test_the_first_thing_that_may_not_be_read_is_named(shell: list[str], place: Path, shut: str) -> None:
+def test_the_first_unreadable_path_is_named(shell: list[str], place: Path, shut: str) -> None:
     assert listed(shell, place / "etcd").data.forbidden == ""
     (place / shut).chmod(0)
     try:
@@ -221,7 +221,7 @@ def test_the_first_thing_that_may_not_be_read_is_named(shell: list[str], place: 
 
 @pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("shell", EACH_SHELL)
-def test_a_wal_apart_is_listed_in_place_of_the_members(shell: list[str], place: Path) -> None:
+def test_a_separate_wal_directory_is_listed_in_place_of_member_wal(shell: list[str], place: Path) -> None:
     (place / "link").symlink_to(place / "wal")
     found = listed(shell, place / "etcd", str(place / "link"))
     assert found.data.wal == str((place / "wal").resolve())
@@ -233,7 +233,7 @@ def test_a_wal_apart_is_listed_in_place_of_the_members(shell: list[str], place: 
 
 @pytest.mark.skipif(os.getuid() != 0, reason="who is not root may write in what is his own")
 @pytest.mark.parametrize("shell", EACH_SHELL)
-def test_where_nothing_may_be_written(shell: list[str], place: Path) -> None:
+def test_an_unwritable_directory_is_reported_with_the_login_user(shell: list[str], place: Path) -> None:
     assert listed(shell, place / "etcd").data.unwritable == str((place / "etcd").resolve())
     assert listed(shell, place / "etcd", root=True).data.unwritable == ""
     os.chown(place / "etcd", NOBODY, NOBODY)
@@ -264,7 +264,7 @@ def broken(wiped: int, **config: Any) -> Survey:
         ({"opaque": "--config-file=/c"}, "n1: container etcd: its command is not etcd itself"),
     ],
 )
-def test_a_reset_is_refused_by_name_and_a_start_is_not(config: dict[str, Any], said: str) -> None:
+def test_a_command_that_cannot_be_rewritten_blocks_a_reset_but_not_a_start(config: dict[str, Any], said: str) -> None:
     lost, enough = broken(2, **config), broken(1, **config)
     with pytest.raises(Unsupported, match=said) as caught:
         make_plan(lost, diagnose(lost, RecoverOptions()), RecoverOptions(), run="r1", started="t")
@@ -302,7 +302,7 @@ def found_by_run_config(answer: str, container: str | None = None) -> str:
     return read_config(Fleet("prod", (node,)), transport, "etcd1").name
 
 
-def test_run_config_finds_the_nodes_own_whatever_it_is_called() -> None:
+def test_run_config_finds_the_etcd_container_under_any_name() -> None:
     assert found_by_run_config(documents("etcd1")) == "etcd1"
     assert found_by_run_config(documents("etcd1", "etcd")) == "etcd"
     assert found_by_run_config(documents("etcd1", "etcd"), container="etcd1") == "etcd1"

@@ -42,7 +42,9 @@ def planned(seen: Survey, wish: RecoverOptions = RESEED_OPTIONS) -> Plan:
         ("3.5.16", RESET, True),
     ],
 )
-def test_only_joins_leave_something_in_a_database(version: str, wish: RecoverOptions, reads: bool) -> None:
+def test_a_full_final_survey_is_needed_after_joins_that_may_leave_stale_members(
+    version: str, wish: RecoverOptions, reads: bool
+) -> None:
     seen = with_node(broken(version), "n2", certificates=(GOOD,))
     assert reads_all(seen, planned(seen, wish)) is reads
 
@@ -58,12 +60,12 @@ def test_only_joins_leave_something_in_a_database(version: str, wish: RecoverOpt
         {"certificates": (replace(GOOD, faults=(FileFault("/c.pem", "is empty"),)),)},
     ],
 )
-def test_what_was_found_around_an_etcd_is_looked_at_again(around: dict[str, Any]) -> None:
+def test_an_earlier_finding_about_the_host_forces_a_full_final_survey(around: dict[str, Any]) -> None:
     seen = broken("3.4.23")
     assert reads_all(with_node(seen, "n2", **around), planned(seen))
 
 
-def test_a_flaw_of_the_survivor_is_in_every_copy() -> None:
+def test_a_membership_flaw_of_the_survivor_forces_a_full_final_survey() -> None:
     seen = broken()
     plan, chief = planned(seen), seen.node("n1").log
     assert chief is not None
@@ -77,7 +79,7 @@ def test_a_flaw_of_the_survivor_is_in_every_copy() -> None:
     assert reads_all(with_node(with_node(seen, "n2", db=seen.node("n1").db), "n1", db=None), plan)
 
 
-def test_members_that_change_and_hosts_that_get_no_copy() -> None:
+def test_membership_changes_or_unseeded_hosts_force_a_full_final_survey() -> None:
     seen = broken()
     plan = planned(seen)
 

@@ -67,14 +67,14 @@ def fleet(tmp_path: Path) -> Fleet:
     return Fleet(tmp_path)
 
 
-def test_data_that_is_in_what_serves_may_go(fleet: Fleet) -> None:
+def test_a_backup_contained_in_the_live_data_may_be_cleaned(fleet: Fleet) -> None:
     assert fleet.differs() is None
     fleet.write(fleet.serving, WRITES | {12: b"since"})
     assert fleet.differs() is None
     check_kept(fleet.look(), RUN, AcceptedLoss())
 
 
-def test_another_write_at_the_same_revision_is_seen_and_nothing_is_removed(fleet: Fleet) -> None:
+def test_a_different_write_at_the_same_revision_blocks_clean(fleet: Fleet) -> None:
     """The cluster was begun anew beside it: the same id, as many revisions, a higher term, and other writes."""
     fleet.write(fleet.serving, WRITES | {9: b"of others", 10: b"of others", 11: b"of others"})
     assert fleet.differs() == 9
@@ -86,14 +86,14 @@ def test_another_write_at_the_same_revision_is_seen_and_nothing_is_removed(fleet
     check_kept(fleet.look(), RUN, AcceptedLoss(unknown=True))
 
 
-def test_what_a_compaction_has_taken_away_tells_nothing(fleet: Fleet) -> None:
+def test_compacted_revisions_do_not_count_as_a_difference(fleet: Fleet) -> None:
     fleet.write(fleet.serving, {7: WRITES[7], 30: b"since"})
     assert fleet.differs() is None
     fleet.write(fleet.serving, {7: b"of others", 30: b"since"})
     assert fleet.differs() == 7
 
 
-def test_data_of_another_cluster_has_other_revisions(fleet: Fleet) -> None:
+def test_a_backup_of_another_cluster_is_not_compared_by_revision(fleet: Fleet) -> None:
     fleet.write(fleet.serving, dict.fromkeys(WRITES, b"of others"))
     assert fleet.differs(cluster=5) is None
 
@@ -119,7 +119,7 @@ def test_a_page_that_etcd_has_written_over_meanwhile_is_read_again(fleet: Fleet)
         fleet.differs(transport=Failing(fleet.serving, 3))
 
 
-def test_another_member_that_serves_is_asked_where_one_cannot_tell(fleet: Fleet, tmp_path: Path) -> None:
+def test_the_comparison_falls_back_to_another_available_member(fleet: Fleet, tmp_path: Path) -> None:
     fleet.write(fleet.serving, WRITES | {11: b"of others"})
     shutil.copytree(fleet.serving, tmp_path / "n3" / "member")
     (fleet.serving / "snap" / "db").unlink()

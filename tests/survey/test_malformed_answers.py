@@ -38,7 +38,7 @@ def fine(node: NodeFacts) -> bool:
 
 @pytest.mark.sampled(first=12, every=5)
 @pytest.mark.parametrize("seed", range(60))
-def test_a_survey_has_a_row_for_an_odd_node(seed: int) -> None:
+def test_a_node_with_malformed_responses_still_has_a_survey_row(seed: int) -> None:
     found = take_survey(
         FLEET, fleet_with(odd(f"survey {seed}")), sleep=lambda _: None, clock=iter(range(9**9)).__next__
     )
@@ -50,7 +50,7 @@ def test_a_survey_has_a_row_for_an_odd_node(seed: int) -> None:
 
 @pytest.mark.sampled(first=7, every=5)
 @pytest.mark.parametrize("seed", range(40))
-def test_the_other_looks_have_a_row_for_it_too(seed: int) -> None:
+def test_snapshot_list_status_and_verify_tolerate_a_malformed_node(seed: int) -> None:
     listed = list_snapshots(FLEET, fleet_with(odd(f"list {seed}")))
     assert {name for name, _ in listed.problems} <= {"etcd2"}
     rows = schedule.status(FLEET, fleet_with(odd(f"status {seed}")))
@@ -95,7 +95,7 @@ def test_a_node_that_sends_too_much_is_reachable_and_not_accessible() -> None:
     assert "printed more than" in node.cli_problem.message
 
 
-def test_a_fault_of_ours_in_reading_is_one_nodes_and_in_writing_it_ends_the_command() -> None:
+def test_an_internal_error_fails_one_node_in_a_read_and_the_command_in_a_write() -> None:
     def work(host: Host) -> str:
         if host.name == "etcd2":
             raise ZeroDivisionError("a fault of ours")
@@ -112,7 +112,7 @@ def test_a_fault_of_ours_in_reading_is_one_nodes_and_in_writing_it_ends_the_comm
         fan_out(HOSTS, work)
 
 
-def test_a_readers_error_is_a_remote_one_with_the_node_and_the_probe() -> None:
+def test_a_failed_probe_is_a_remote_error_naming_node_and_probe() -> None:
     reader = NodeReader(HOSTS[1], fleet_with({"*": failed(3, "no luck")}))
     with pytest.raises(FormatError, match="etcd2: machine: exit code 3: no luck") as caught:
         reader.read(machine())
@@ -120,7 +120,7 @@ def test_a_readers_error_is_a_remote_one_with_the_node_and_the_probe() -> None:
     assert caught.value.code == 12
 
 
-def test_a_hold_that_cannot_be_looked_at_changes_nothing() -> None:
+def test_an_unreadable_lock_is_not_broken_and_other_locks_are_released() -> None:
     """Somebody holds etcd2, and what it says of the holder cannot be read: it is not broken, and etcd1 is let go."""
     nodes = take_survey(FLEET, fleet_with(sound(2))).nodes
     transport = fleet_with({"take-hold": actions.HELD, "*": "[" * 999})

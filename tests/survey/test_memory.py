@@ -32,7 +32,7 @@ class Conversing(LocalTransport):
             wire.finish()
 
 
-def test_a_segment_is_held_once(tmp_path: Path) -> None:
+def test_a_wal_segment_is_held_in_memory_only_once(tmp_path: Path) -> None:
     writer = WalWriter(node_id=1, cluster_id=9).open()
     for index in range(1, 2 * ENTRIES + 1):
         writer.entry(1, index, put("k", b64encode(os.urandom(ENTRY * 3 // 4)).decode()))

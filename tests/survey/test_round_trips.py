@@ -86,12 +86,12 @@ def look(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Look:
 
 @pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("serves", [True, False])
-def test_a_survey_is_four_conversations_one_after_another(look: Look, serves: bool) -> None:
+def test_a_survey_takes_at_most_four_round_trips(look: Look, serves: bool) -> None:
     assert len(waited := look(serves=serves)[1]) <= 4, waited
 
 
 @pytest.mark.long
-def test_what_has_not_changed_is_not_read_again(look: Look, tmp_path: Path) -> None:
+def test_unchanged_files_are_not_read_again(look: Look, tmp_path: Path) -> None:
     memory = ReadCache()
     first, _ = look(memory=memory)
     again, waited = look(memory=memory)
@@ -108,7 +108,7 @@ def test_what_has_not_changed_is_not_read_again(look: Look, tmp_path: Path) -> N
     assert [node.log.last.index for node in changed.nodes if node.log] == [1, 2, 1]
 
 
-def test_a_survey_that_was_begun_is_the_next_one() -> None:
+def test_a_prefetched_survey_is_used_only_once() -> None:
     """The rest of the program is imported meanwhile. The one after it asks anew."""
     fleet, memory = Fleet("prod", HOSTS), ReadCache()
     transport = FakeTransport({host.name: sound(number) for number, host in enumerate(HOSTS, 1)})

@@ -61,7 +61,7 @@ def hashes(revisions: dict[str, int], etcds: Any) -> Any:
     return take_hashes(seen(revisions), etcds)
 
 
-def test_who_lacks_what_another_has_is_not_of_the_same_content() -> None:
+def test_members_lacking_a_revision_fail_the_content_check() -> None:
     """Two of three serve without what was acknowledged on the first: their hashes at what all have say nothing of it."""
     less = {"n1": 41, "n2": 1, "n3": 1}
     found = hashes(less, Etcds(less))
@@ -72,7 +72,7 @@ def test_who_lacks_what_another_has_is_not_of_the_same_content() -> None:
     assert "n2, n3 lack revision 41, which n1 has" in check.detail
 
 
-def test_one_that_was_behind_when_it_was_surveyed_reads_first_and_has_it_then() -> None:
+def test_a_lagging_member_catches_up_by_a_read_before_it_is_hashed() -> None:
     etcds = Etcds(dict(REVISIONS), late={"n2": 41})
     found = hashes(REVISIONS, etcds)
     assert (found.revision, found.behind) == (41, ())
@@ -82,14 +82,16 @@ def test_one_that_was_behind_when_it_was_surveyed_reads_first_and_has_it_then() 
 
 
 @pytest.mark.parametrize("reads", [True, False])
-def test_only_who_answers_a_linearizable_read_is_said_to_lack_something(reads: bool) -> None:
+def test_a_member_is_called_behind_only_after_a_linearizable_read(reads: bool) -> None:
     found = hashes(REVISIONS, Etcds(REVISIONS, reads=reads))
     assert found.behind == (("n2",) if reads else ())
     assert found.found["n2"] is None
 
 
 @pytest.mark.parametrize(("member", "revision", "asked"), [(True, 41, 1), (True, 30, 2), (False, 30, 1)])
-def test_who_gave_the_proof_is_asked_for_its_revision(member: bool, revision: int, asked: int) -> None:
+def test_the_member_that_gave_the_proof_is_hashed_at_the_proofs_revision(
+    member: bool, revision: int, asked: int
+) -> None:
     etcds: Any = Etcds(dict.fromkeys(REVISIONS, 41))
     survey = seen(etcds.revisions)
     who = survey.serving[-1].member_id if member else 0
@@ -132,7 +134,7 @@ def test_a_hash_that_etcd_remembers_from_before_its_compaction_is_asked_for_agai
     [(41, (8, -1), True), (1, None, True), (41, (8, 30), False), (50, (8, -1), False)],
     ids=["other hash", "behind", "other compaction", "ahead"],
 )
-def test_one_member_beside_a_quorum_that_agrees(revision: int, own, replaced: bool) -> None:
+def test_a_member_that_differs_from_an_agreeing_quorum_is_marked_for_repair(revision: int, own, replaced: bool) -> None:
     found = Hashes(41, {"n1": (7, -1), "n2": (7, -1), "n3": own}, () if own else ("n3",))
     survey = with_contents_compared(seen({"n1": 41, "n2": 41, "n3": revision}), found, None)
     assert [node.name for node in survey.nodes if node.damage] == ["n3"] * replaced
@@ -140,7 +142,7 @@ def test_one_member_beside_a_quorum_that_agrees(revision: int, own, replaced: bo
 
 
 @pytest.mark.parametrize(("surveyed", "more"), [(41, 0), (40, 3)])
-def test_hashes_come_with_the_look_unless_something_was_written_meanwhile(surveyed: int, more: int) -> None:
+def test_prefetched_hashes_are_used_unless_there_was_a_write_since(surveyed: int, more: int) -> None:
     survey, memory = seen(dict.fromkeys(REVISIONS, surveyed)), ReadCache()
     etcds: Any = Etcds(dict.fromkeys(REVISIONS, 41))
     foretell(memory, survey, list(REVISIONS))

@@ -48,7 +48,7 @@ socket-options:
 UNIT = "ExecStart={ path=/usr/local/bin/k3s ; argv[]=/usr/local/bin/k3s server ; ignore_errors=no ; x }"
 
 
-def test_its_settings_are_those_that_it_writes() -> None:
+def test_a_servers_etcd_settings_come_from_its_generated_config() -> None:
     [one] = found(part(UNIT, f"inner={HOME}/config", name="k3s"), files={f"{HOME}/config": SETTINGS}, wanted="k3s")
     assert (one.name, one.etcd_name, one.data_path, one.spec_problem) == ("k3s", "server-1-5eed0001", HOME, None)
     assert one.peer_urls == ("https://10.0.0.1:2380",), "it says so only when it begins"
@@ -64,7 +64,7 @@ def test_its_settings_are_those_that_it_writes() -> None:
 
 
 @pytest.mark.parametrize(("name", "own"), [("k3s", "k3s"), ("rke2-server", "rke2")])
-def test_one_whose_disk_was_emptied_can_be_given_data_and_joins_by_itself(name: str, own: str) -> None:
+def test_a_wiped_server_can_be_reseeded_or_join_by_itself(name: str, own: str) -> None:
     """It has no settings before it starts: enough is known to start it on its data, and not to make a joiner."""
     [one] = found(part(UNIT, f"inner={HOME}/config", "addresses=10.0.0.2 fd00::2 ", name=name), wanted=name)
     assert (one.data_path, one.spec_problem, one.endpoint) == (HOME, None, "https://127.0.0.1:2379")
@@ -84,7 +84,7 @@ def test_one_whose_disk_was_emptied_can_be_given_data_and_joins_by_itself(name: 
         ("/usr/local/bin/etcd --name=k3s server", ""),
     ],
 )
-def test_whether_a_unit_is_a_server(tmp_path, words, own):
+def test_k3s_and_rke2_server_units_are_recognised(tmp_path, words, own):
     tools = program(tmp_path, "systemctl", f"echo '{started(words)}'")
     script = f'{services.LIBRARY}\nif inner x.service; then echo "$own"; fi\n'
     assert run(["sh"], Command("inner", script), tools).stdout.decode().strip() == own
@@ -136,7 +136,7 @@ RANCHER = {
         (RANCHER, "", "running=/in-use/server", "/in-use"),
     ],
 )
-def test_where_its_data_is(tmp_path, files, flags, line, directory):
+def test_a_servers_data_directory_is_found_from_its_settings(tmp_path, files, flags, line, directory):
     one = server(tmp_path, files, flags, line)
     assert one.data_path == f"{directory}/server/db/etcd"
     assert "s3cret" not in repr(one)
@@ -159,7 +159,7 @@ def test_a_broken_file_is_named_and_not_quoted(tmp_path, text):
         ({"config.yaml": "token:\nagent-token: x"}, "", "nowhere"),
     ],
 )
-def test_where_its_token_is(tmp_path, files, line, source):
+def test_the_source_of_a_servers_token_is_found(tmp_path, files, line, source):
     assert server(tmp_path, files, f"-d {tmp_path}/k3s", line).server.token_source == source
 
 
@@ -196,7 +196,7 @@ def test_another_clusters_files_are_moved_aside_and_restored(tmp_path, shell):
         ("", "--disable-apiserver --etcd-snapshot-dir /b", (6443, 0, "/b")),
     ],
 )
-def test_its_ports_and_snapshot_directory_are_read(tmp_path, text, flags, found):
+def test_a_servers_ports_and_snapshot_directory_are_read(tmp_path, text, flags, found):
     one = server(tmp_path, {"config.yaml": text}, flags).server
     assert (one.join_port, one.api_port, one.snapshots) == found
 

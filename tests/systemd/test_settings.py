@@ -63,7 +63,7 @@ def found(*parts: str, files: Mapping[str, str] | None = None, wanted: str = "et
     return Systemd().instances(Listed(tuple({"text": text} for text in parts), wanted), read)
 
 
-def test_kubesprays() -> None:
+def test_a_kubespray_unit_is_read() -> None:
     [one] = found(part(*KUBESPRAY, file=kubespray.environment(HOSTS[0], HOSTS, "3.5.30")))
     assert (one.name, one.etcd_name, one.data_path, one.spec_problem) == ("etcd", "etcd1", "/var/lib/etcd", None)
     assert one.config is not None
@@ -71,7 +71,7 @@ def test_kubesprays() -> None:
     assert one.tls == tuple(f"{kubespray.SSL}/{name}.pem" for name in ("ca", "admin-node1", "admin-node1-key"))
 
 
-def test_debians_and_red_hats() -> None:
+def test_debian_and_red_hat_units_are_read() -> None:
     [debian], [red_hat] = found(part(*DEBIAN)), found(part(*RED_HAT, file=ETCD_CONF))
     for one, data in ((debian, "/var/lib/etcd/default"), (red_hat, "/var/lib/etcd/default.etcd")):
         assert (one.etcd_name, one.data_path, one.spec_problem) == ("db1", data, None)
@@ -79,7 +79,7 @@ def test_debians_and_red_hats() -> None:
         assert not one.config.opaque
 
 
-def test_one_with_a_configuration_file_is_what_the_file_says() -> None:
+def test_a_unit_with_a_config_file_takes_its_settings_from_it() -> None:
     [one] = found(part(*PATRONI), files={"/etc/etcd.yml": YAML})
     assert (one.etcd_name, one.data_path, one.spec_problem) == ("db1", "/srv/etcd", None)
     [blind] = found(part(*PATRONI))
@@ -87,7 +87,7 @@ def test_one_with_a_configuration_file_is_what_the_file_says() -> None:
     assert "/etc/etcd.yml: it could not be read" in blind.spec_problem
 
 
-def test_what_runs_counts_and_not_what_was_written_since() -> None:
+def test_the_running_process_overrides_settings_edited_since_its_start() -> None:
     words = packed("/usr/local/bin/etcd\0--name=old\0")
     seen = packed("ETCD_DATA_DIR=/old\0INVOCATION_ID=x\0MY_PASSWORD=y\0")
     [one] = found(part(*KUBESPRAY, f"cmdline={words}", f"environ={seen}", file="ETCD_NAME=new\n", status="running"))
@@ -96,7 +96,7 @@ def test_what_runs_counts_and_not_what_was_written_since() -> None:
     assert sorted(one.spec.environment) == ["ETCD_DATA_DIR", "MY_PASSWORD"]
 
 
-def test_a_second_cluster_of_the_host_is_another_one() -> None:
+def test_a_second_clusters_unit_is_ignored_unless_it_conflicts() -> None:
     """Kubespray's etcd-events: its own ports, data and members; an old unit on the same port is in the way."""
     main = kubespray.environment(HOSTS[0], HOSTS, "3.5.30")
     events = main.replace("/var/lib/etcd", "/var/lib/etcd-events").replace(":2380", ":2382").replace(":2379", ":2383")
@@ -108,24 +108,24 @@ def test_a_second_cluster_of_the_host_is_another_one() -> None:
     assert [one.name for one in found(both[0], old)] == ["etcd", "old-etcd"]
 
 
-def test_a_script_that_is_called_etcd_is_none() -> None:
+def test_a_script_named_etcd_is_not_taken_for_etcd() -> None:
     text = part(*KUBESPRAY).replace("program=/x/etcd\n", "")
     assert found(text) == ()
 
 
-def test_a_service_of_which_nothing_is_said_is_none() -> None:
+def test_an_empty_service_entry_is_ignored() -> None:
     probe = services.listing("etcd")
     for said, told in ((b"instance=\ninstance=etcd.service\nname=etcd\n", ("etcd.service\nname=etcd\n",)), (b"", ())):
         assert probe.parse(Result(probe.command, 0, said, b"")) == told
 
 
 @pytest.mark.parametrize("value", ["plain", "a b", "q\"u'o$te`s\\", "#x", "é %d ${A}"])
-def test_an_environment_file_of_ours_reads_back(value: str) -> None:
+def test_a_written_environment_file_round_trips(value: str) -> None:
     text = f"X={systemd_facts.quoted_value(value)}\n"
     assert settings.environment_file(text) == {"X": value}
 
 
-def test_every_script_is_sh(tmp_path: Path) -> None:
+def test_every_script_is_valid_sh(tmp_path: Path) -> None:
     rt, [one] = Systemd(), found(part(*KUBESPRAY, file=kubespray.environment(HOSTS[0], HOSTS, "3.5.30")))
     assert one.spec is not None
     scripts = [services.listing("etcd").command.script, services.state("etcd").command.script, services.INSIDE]
@@ -159,7 +159,7 @@ def test_an_alias_is_the_unit_itself(tmp_path, wanted):
 
 
 @pytest.mark.parametrize(("user", "while_it_runs"), [("etcd", 0o711), ("root", 0o700)])
-def test_the_services_user_can_reach_its_copy_in_quarantine(tmp_path, user, while_it_runs):
+def test_the_services_user_can_access_the_isolated_copy(tmp_path, user, while_it_runs):
     """It may pass through the run's directories until the copy's service is removed, and through no others."""
     directories = [tmp_path / "lib", tmp_path / "lib/default.fleetrecover", tmp_path / "lib/default.fleetrecover/r1"]
     for each in directories:

@@ -15,17 +15,17 @@ UNIT = UnitSpec("etcd.service", ("/usr/local/bin/etcd",), (("ETCD_NAME", "etcd1"
 
 
 @pytest.mark.parametrize("definition", [ContainerSpec("quay.io/coreos/etcd:v3.5.9", runtime="runc"), UNIT])
-def test_a_definition_comes_back_as_what_it_was(definition: Definition) -> None:
+def test_a_definition_round_trips_with_its_type(definition: Definition) -> None:
     saved = json.loads(json.dumps(encode(definition)))
     assert decode(saved, Definition, "spec") == definition
     assert decode(saved, type(definition), "spec") == definition, "where only that one may stand"
 
 
-def test_a_container_is_saved_as_before() -> None:
+def test_a_container_spec_is_encoded_without_a_type_tag() -> None:
     assert encode(ContainerSpec("etcd", name="etcd")) == {"image": "etcd", "name": "etcd"}
 
 
-def test_what_is_of_no_known_sort_is_named() -> None:
+def test_an_unknown_definition_type_is_named() -> None:
     with pytest.raises(Malformed, match=r"spec.type: 'swarm' is not known"):
         decode({"type": "swarm"}, Definition, "spec")
     with pytest.raises(Malformed, match=r"spec: 'type' is not a known key"):

@@ -29,7 +29,7 @@ from tests.fakes.transport import FakeTransport
 from tests.odd import answer
 
 
-def test_an_error_of_ours_is_passed_on() -> None:
+def test_a_fleetrecover_error_passes_through_unchanged() -> None:
     for error in (FormatError("x"), Refused("x"), Unreachable("etcd1", "x")):
 
         def raising(error: Exception = error) -> None:
@@ -43,7 +43,7 @@ def test_an_error_of_ours_is_passed_on() -> None:
 @pytest.mark.parametrize(
     "error", [KeyError("a"), RecursionError(), MemoryError(), UnicodeDecodeError("x", b"", 0, 1, "y")]
 )
-def test_any_other_exception_is_a_format_error_with_its_kind_and_its_traceback_for_who_wants_it(
+def test_any_other_exception_becomes_a_format_error_with_a_logged_traceback(
     error: Exception, caplog: pytest.LogCaptureFixture
 ) -> None:
     def raising() -> None:
@@ -54,7 +54,7 @@ def test_any_other_exception_is_a_format_error_with_its_kind_and_its_traceback_f
     assert caplog.records[0].exc_info is not None
 
 
-def test_what_ends_the_program_is_not_an_answer() -> None:
+def test_a_keyboard_interrupt_passes_through() -> None:
     def raising() -> None:
         raise KeyboardInterrupt
 
@@ -63,7 +63,7 @@ def test_what_ends_the_program_is_not_an_answer() -> None:
 
 
 class TestJson:
-    def test_what_etcd_and_the_engine_say_is_read(self) -> None:
+    def test_valid_json_is_loaded_from_text_and_bytes(self) -> None:
         value = {"id": 2**64 - 1, "rate": 1.5, "deep": {"a": [{"b": {"c": [1]}}]}}
         assert load_json(json.dumps(value), "x") == value
         assert load_json(json.dumps(value).encode(), "x") == value
@@ -71,16 +71,16 @@ class TestJson:
     @pytest.mark.parametrize(
         "text", ["NaN", "-Infinity", "[1e999]", "[-1e999]", "9" * 5000, "[", "", "\x00", "{'a': 1}"]
     )
-    def test_what_is_no_json_or_not_finite(self, text: str) -> None:
+    def test_invalid_json_and_non_finite_numbers_are_refused(self, text: str) -> None:
         with pytest.raises(FormatError, match="not JSON"):
             load_json(text, "x")
 
-    def test_bytes_are_bounded(self) -> None:
+    def test_json_size_is_limited(self) -> None:
         with pytest.raises(FormatError, match="more than 10"):
             load_json(" " * 10 + "1", "x", limit=10)
         assert load_json(" " * 9 + "1", "x", limit=10) == 1
 
-    def test_values_are_bounded(self) -> None:
+    def test_the_number_of_json_values_is_limited(self) -> None:
         """9 MB of `{}` took 227 MB."""
         assert load_json("[{},{}]", "x", values=4) == [{}, {}]
         with pytest.raises(FormatError, match="more than 3 values"):
@@ -104,7 +104,7 @@ class TestJson:
 
 
 class TestUnzipped:
-    def test_what_was_asked_for_comes(self) -> None:
+    def test_gzip_data_within_the_limit_is_unpacked(self) -> None:
         assert unzipped(gzip.compress(b"abc" * 100), 300, "x") == b"abc" * 100
         assert unzipped(gzip.compress(b"abc"), 300, "x") == b"abc", "a piece past the end comes short"
 
@@ -113,13 +113,13 @@ class TestUnzipped:
         with pytest.raises(FormatError, match="more than the 80 bytes"):
             unzipped(gzip.compress(bytes(10_000_000)), 80, "x")
 
-    def test_one_that_is_cut_or_none(self) -> None:
+    def test_truncated_or_invalid_gzip_data_is_refused(self) -> None:
         packed = gzip.compress(b"abc" * 100)
         for data in (packed[:-9], b"", b"x" * 30, zlib.compress(b"x")):
             with pytest.raises(FormatError, match="gzip"):
                 unzipped(data, 300, "x")
 
-    def test_pieces_of_a_database_are_bounded_by_what_was_asked_for(self) -> None:
+    def test_database_ranges_are_limited_to_the_requested_size(self) -> None:
         probe = probes.ranges("/db", [(0, 80), (4096, 80)])
         bomb = gzip.compress(bytes(1_000_000)).hex()
         sound = gzip.compress(bytes(80)).hex()
@@ -140,7 +140,7 @@ class TestUnzipped:
         assert probes.wal_file("/snap/0.snap").command.most <= bounds.SNAP + bounds.MIB
 
 
-def test_a_segment_is_read_alike_with_few_of_its_zeros() -> None:
+def test_a_segment_reads_the_same_with_its_trailing_zeros_trimmed() -> None:
     """Torn, damaged or whole: what is said of it is the same as with all 64 MB, whatever its last record announces."""
     chance = random.Random(os.environ["FLEETRECOVER_SEED"])
     content = fuzz.wal_seed()
@@ -173,18 +173,18 @@ def _read(data: bytes) -> str:
 class TestLogSize:
     """A log that is larger than any of etcd's is not asked for at all."""
 
-    def test_number(self) -> None:
+    def test_too_many_wal_segments_are_refused(self) -> None:
         names = tuple(f"{n}.wal" for n in range(bounds.LOG_SEGMENTS + 1))
         with pytest.raises(FormatError, match="257 segments"):
             check_log_size(Needed(names, None, 1), dict.fromkeys(names, 1))
         check_log_size(Needed(names[1:], None, 1), dict.fromkeys(names, 1))
 
-    def test_sum(self) -> None:
+    def test_an_oversized_wal_is_refused(self) -> None:
         check_log_size(Needed(("0.wal",), None, bounds.LOG), {"0.wal": 1})
         with pytest.raises(FormatError, match="bytes of WAL"):
             check_log_size(Needed(("0.wal",), None, bounds.LOG + 1), {"0.wal": 1})
 
-    def test_one(self) -> None:
+    def test_an_oversized_segment_is_refused(self) -> None:
         check_log_size(Needed(("0.wal",), None, 1), {"0.wal": bounds.SEGMENT})
         with pytest.raises(FormatError, match="more than"):
             check_log_size(Needed(("0.wal",), None, 1), {"0.wal": bounds.SEGMENT + 1})
@@ -201,14 +201,14 @@ class TestLogSize:
         (probes.data_listing("/d"), 137),
     ],
 )
-def test_data_that_was_cut_off_is_in_no_message(probe: Probe[object], code: int) -> None:
+def test_partial_output_of_a_failed_read_is_not_quoted_in_the_error(probe: Probe[object], code: int) -> None:
     reader = NodeReader(Host("etcd1", "10.0.0.1"), FakeTransport({}))
     _, problem = reader.attempt(probe, Result(probe.command, code, b"a secret", b""))
     assert problem is not None and f"exit code {code}" in problem.message and "secret" not in problem.message
 
 
 @pytest.mark.parametrize("huge", ["9" * 306, "-" + "9" * 306, "9" * 400], ids=["a float", "below zero", "no float"])
-def test_a_number_that_cannot_be_reckoned_with_is_no_answer(huge: str) -> None:
+def test_an_oversized_number_is_a_format_error(huge: str) -> None:
     """Times 1,024, and divided for a person's eye, it ended the command."""
     for probe, said in (
         (probes.data_listing("/d"), f"real=/d\nfree={huge}\n"),

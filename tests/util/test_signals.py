@@ -87,7 +87,9 @@ def test_a_directory_is_gone_after_its_use_and_after_an_error(tmp_path: Path, mo
     assert not signals._in_use.keys() & {str(one), str(two)}
 
 
-def test_what_a_killed_process_left_is_removed_by_the_next_one(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_scratch_files_of_a_killed_process_are_removed_by_the_next(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """SIGKILL lets nobody put anything away. What a living process has, and what is not ours, stays."""
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     code = """
@@ -120,7 +122,7 @@ with scratch() as path:
 
 
 @pytest.mark.parametrize("number", HEEDED)
-def test_the_exit_code_is_the_signals(
+def test_a_signal_exits_with_128_plus_its_number(
     number: signal.Signals, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     def work(*_: object, **__: object) -> None:
@@ -134,7 +136,7 @@ def test_the_exit_code_is_the_signals(
     assert json.loads(capsys.readouterr().out)["exit_code"] == 128 + number
 
 
-def test_one_that_is_ignored_stays_so_and_the_second_one_interrupts_nothing() -> None:
+def test_an_ignored_signal_stays_ignored_and_a_second_signal_does_not_interrupt() -> None:
     signal.signal(signal.SIGHUP, signal.SIG_IGN)  # nohup
     heed_signals()
     assert signal.getsignal(signal.SIGHUP) is signal.SIG_IGN
@@ -144,7 +146,7 @@ def test_one_that_is_ignored_stays_so_and_the_second_one_interrupts_nothing() ->
     signal.raise_signal(signal.SIGTERM)
 
 
-def test_the_nodes_are_let_go() -> None:
+def test_a_signal_releases_the_node_locks() -> None:
     nodes = [node(1), node(2)]
     transport = FakeTransport({name: {"*": b""} for name in ("etcd1", "etcd2")})
     hold = NodeLease(transport, nodes, lambda n: run_paths(n, "r1"), LeaseHolder("t", "r1", "w", "h", 1, "1", "now"))

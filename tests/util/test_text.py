@@ -17,7 +17,7 @@ NASTY = "\x1b[2J\x1b]0;title\x07\x9b31m\r\x08\x00\u202egnp.exe\u2066\udc80\ud800
 
 @settings(deadline=None)
 @given(st.text(st.characters(), max_size=50))
-def test_visible_is_harmless_and_can_be_encoded(text: str) -> None:
+def test_escaped_text_has_no_control_characters_and_can_be_encoded(text: str) -> None:
     shown = visible(text)
     assert not harmful(shown)
     assert all(char.isprintable() or char in "\n\t" or ord(char) >= 0xA0 for char in shown)
@@ -34,7 +34,7 @@ def test_json_reads_back_as_it_was(text: str) -> None:
     shown.encode()
 
 
-def test_the_console_prints_codes_and_keeps_its_own_colours() -> None:
+def test_the_console_escapes_control_codes_and_keeps_its_own_colours() -> None:
     """In a plain line, in a table's cells, heads and title; markup of ours still works."""
     out = io.StringIO()
     console = SafeConsole(file=out, force_terminal=True, width=200, color_system="standard")

@@ -8,7 +8,7 @@ from tests.worlds import lives
 from tests.worlds.typed import off, on, product, say, wiped  # noqa: F401 - pytest finds the fixture by its name
 
 
-def test_what_an_undo_took_out_is_ahead_by_what_was_written_after_the_reset() -> None:
+def test_data_withdrawn_by_undo_is_ahead_by_the_writes_since_the_reset() -> None:
     """Its term is higher than that of the recovery after it, which went on from the same data: nothing was begun anew."""
     made = lives.serving(3, random.Random("taken out"), 20)
     wiped(made, "n2", "n3")
@@ -24,7 +24,7 @@ def test_what_an_undo_took_out_is_ahead_by_what_was_written_after_the_reset() ->
     assert "is 3 revisions ahead of the live cluster" in say(made, "clean", run=run).message
 
 
-def test_undo_is_not_suggested_for_what_an_undo_took_out() -> None:
+def test_undo_is_not_suggested_for_data_that_an_undo_withdrew() -> None:
     """That run is undone already: `undo` would print "Nothing to do". Nor may its data replace the live cluster."""
     made = lives.serving(3, random.Random("taken out"), 20)
     wiped(made, "n2", "n3")

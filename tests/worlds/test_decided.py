@@ -10,5 +10,5 @@ from tests.worlds.decided import WORLDS, decided, kept
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", [*map(str, range(WORLDS))])
-def test_what_is_decided(seed: str) -> None:
+def test_decisions_match_the_golden_file(seed: str) -> None:
     same(kept()[seed].rstrip(), decided(seed).rstrip(), f"world {seed}")

@@ -513,7 +513,7 @@ def test_a_member_whose_swapped_disk_is_given_up_can_be_declared_dead():
     assert o.recover("1", survivor="n1").code == 0
 
 
-def test_an_unreachable_survivor_is_not_said_to_have_no_wal():
+def test_an_unreachable_survivor_is_not_reported_as_having_no_wal():
     o = Outage(45106)
     assert available(o.world) == {2} and o[3].trouble == "off"
     o.by_hand(DISCARD, "n1")

@@ -62,7 +62,7 @@ def names(made: World) -> list[list[tuple[str, str, str]]]:
 
 @pytest.mark.parametrize("policy", ["always", "no"])
 @pytest.mark.parametrize("called", [("etcd-old",), ("etcd-old", "etcd", "etcd"), ("etcd-old", "etcd_bak", "etcd")])
-def test_it_gets_its_name_back_and_runs_on(called: tuple[str, ...], policy: str) -> None:
+def test_a_renamed_container_gets_its_name_back_without_a_restart(called: tuple[str, ...], policy: str) -> None:
     made = world(*called, restart_policy=policy)
     before = names(made)
     assert [say(made, verb).code for verb in ("verify", "diagnose")] == [10, 10]
@@ -80,13 +80,13 @@ def test_it_gets_its_name_back_and_runs_on(called: tuple[str, ...], policy: str)
     assert codes(made) == (0, 10, 10)
 
 
-def test_what_its_owner_calls_otherwise_is_left_as_it_is() -> None:
+def test_deliberately_named_containers_are_not_renamed() -> None:
     made = world("etcd1", "etcd2", "etcd3")
     assert codes(made) == (0, 0, 0)
     assert names(made) == [[(f"etcd{number}", "running", "always")] for number in (1, 2, 3)]
 
 
-def test_nothing_is_renamed_over_another_or_where_another_runs_too() -> None:
+def test_no_rename_is_planned_if_the_name_is_taken_or_another_etcd_runs() -> None:
     made = world("etcd-old", "etcd", "etcd")
     [first, *_] = made.hosts
     survey = made.survey()
@@ -105,7 +105,7 @@ def test_nothing_is_renamed_over_another_or_where_another_runs_too() -> None:
     assert renamed(survey, survey.node("n1")) is None, "who does not serve is started, and named then"
 
 
-def test_a_name_is_given_back_before_anything_is_asked_in_that_container() -> None:
+def test_names_are_restored_before_any_other_repair_step() -> None:
     """With the emptied one, which is replaced: that run voted, and is not taken back for the sake of a name."""
     made = world("etcd-old", "etcd-old", "etcd-old")
     made.end(made.hosts[2], gently=True)
@@ -120,7 +120,7 @@ def test_a_name_is_given_back_before_anything_is_asked_in_that_container() -> No
     assert say(made, "undo", done.plans[0].run).code == 20
 
 
-def test_a_run_of_names_that_then_votes_says_so() -> None:
+def test_a_rename_run_that_goes_on_to_change_membership_cannot_be_undone() -> None:
     """Interrupted before it is closed, it goes on with what is to be done then: the removal of who is dead, on the leader."""
     made = world("etcd", "etcd", "etcd")
     leader = next(host for host in made.hosts if host.process and host.process.leads)
@@ -138,7 +138,7 @@ def test_a_run_of_names_that_then_votes_says_so() -> None:
     assert say(made, "undo", run).code == 20
 
 
-def test_one_with_the_force_flag_is_rebuilt_not_renamed() -> None:
+def test_a_container_with_the_force_flag_is_rebuilt_and_not_renamed() -> None:
     made = world("etcd-old", forced=True)
     found = diagnose(made.survey(), RecoverOptions())
     assert found.remedy is Remedy.REPAIR

@@ -41,7 +41,7 @@ def product() -> Iterator[None]:
 
 @pytest.mark.long
 @pytest.mark.parametrize("part", PARTS)
-def test_worlds(product: None, part: int) -> None:
+def test_generated_outages_break_no_invariant(product: None, part: int) -> None:
     """No invariant is broken but in ways that are written down as known."""
     first = int(os.environ[WORLDS_SEED]) * 1000 + part * WORLDS
     count = Count()
@@ -57,7 +57,9 @@ def test_worlds(product: None, part: int) -> None:
 @pytest.mark.long
 @pytest.mark.parametrize("part", PARTS)
 @pytest.mark.parametrize(("kind", "lived"), [("lives", live), ("people", live_with_people)])
-def test_lives(product: None, part: int, kind: str, lived: Callable[[int], Life]) -> None:
+def test_series_of_outages_lose_no_acknowledged_write(
+    product: None, part: int, kind: str, lived: Callable[[int], Life]
+) -> None:
     """Whatever is typed in whatever order, over several outages: nothing that was acknowledged vanishes from the last disk.
 
     With `people` snapshots are restored by hand meanwhile, containers remade, hosts renamed, and bastions' clocks differ.
@@ -73,7 +75,7 @@ def test_lives(product: None, part: int, kind: str, lived: Callable[[int], Life]
     assert not found
 
 
-def test_a_world_can_be_had_again(product: None) -> None:
+def test_the_same_seed_gives_the_same_scenario(product: None) -> None:
     """The same seed gives the same world, the same night and the same judgement."""
     for seed in ("again 1", "again 2", "again 3"):
         one, other = (judge_world(seed) for _ in range(2))
@@ -81,7 +83,7 @@ def test_a_world_can_be_had_again(product: None) -> None:
         assert one[0].world.picture() == other[0].world.picture()
 
 
-def test_the_logs_are_what_the_disks_have() -> None:
+def test_parsed_wals_match_the_simulated_disks() -> None:
     """What the reader makes of the bytes agrees with what the oracle knows, snapshots and changes of membership included."""
     for seed in range(60):
         for host in draw(seed).world.hosts:
@@ -160,7 +162,7 @@ SABOTAGES: list[tuple[str, Any, str, Callable[..., Any], int]] = [
     SABOTAGES,
     ids=[f"{s[0]}-{s[2]}-{n}" for n, s in enumerate(SABOTAGES)],
 )
-def test_sabotage_is_found(
+def test_the_invariants_catch_injected_bugs(
     product: None,
     monkeypatch: pytest.MonkeyPatch,
     invariant: str,
