@@ -12,16 +12,16 @@ from fleetrecover.diagnosis.verification import Hashes
 from fleetrecover.planning.conclusion import combine
 from tests.fakes import surveys
 from tests.fakes.logs import log
-from tests.worlds import lives
-from tests.worlds.disks import WRITE, Entry
-from tests.worlds.lives import on_disks
-from tests.worlds.typed import (
+from tests.worlds import outage_series
+from tests.worlds.builders import (
     off,
     on,
     product,  # noqa: F401 - pytest finds the fixture by its name
     say,
     serving,
 )
+from tests.worlds.disks import WRITE, Entry
+from tests.worlds.outage_series import on_disks
 
 
 def test_members_that_have_lost_their_wal_and_apply_no_write_are_not_healthy() -> None:
@@ -60,7 +60,7 @@ def test_writes_acknowledged_without_the_survivor_are_kept_even_if_its_wal_was_l
     assert say(made, "recover", *others).code == 10
     made.client_writes(50)
     if hours_later:
-        lives.compacted(leader)
+        outage_series.compacted(leader)
     on(made, *others)
     before = on_disks(made)
     looked, back = say(made, "diagnose"), say(made, "recover")
@@ -79,7 +79,7 @@ def test_a_returned_member_whose_writes_are_all_in_the_cluster_is_repaired() -> 
     say(made, "recover", "n2", "n3")
     made.client_writes(5)
     for name in ("n2", "n3"):
-        lives.new_machine(made, made.host(name))
+        outage_series.new_machine(made, made.host(name))
     joined = say(made, "recover").plans[-1].run
     made.client_writes(5)
     assert say(made, "clean", run=joined).code == 0

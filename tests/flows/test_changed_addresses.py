@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from fleetrecover.model import Fleet
-from tests.worlds.hosts import host_address, own_container
-from tests.worlds.typed import (
+from tests.worlds.builders import (
     product,  # noqa: F401 - pytest finds the fixture by its name
     say,
     serving,
     stopped,
 )
+from tests.worlds.hosts import host_address, own_container
 from tests.worlds.world import World
 
 

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from tests.worlds import lives
-from tests.worlds.lives import on_disks
-from tests.worlds.scenarios import disturbed, ready_on, recovered_and_restored, restored_by_hand
-from tests.worlds.typed import (
+from tests.worlds import outage_series
+from tests.worlds.builders import (
     new_machine,
     off,
     on,
@@ -16,6 +14,8 @@ from tests.worlds.typed import (
     serving,
     wiped,
 )
+from tests.worlds.outage_series import on_disks
+from tests.worlds.scenarios import disturbed, ready_on, recovered_and_restored, restored_by_hand
 
 
 def test_clean_refuses_to_remove_the_last_copy_that_a_reseed_staged() -> None:
@@ -58,7 +58,7 @@ def test_writes_of_members_that_missed_a_reset_survive_recover_and_clean() -> No
     on(made, "n3")
     assert say(made, "recover", "n1", "n2").code == 10
     made.client_writes(100)
-    lives.compacted(made.host("n3"))
+    outage_series.compacted(made.host("n3"))
     on(made, "n1", "n2")
     before = on_disks(made)
     back = say(made, "recover")

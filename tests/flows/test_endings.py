@@ -16,9 +16,9 @@ from fleetrecover.flows.recover import recover
 from fleetrecover.flows.undo import clean, undo
 from fleetrecover.steps.labels import kinds
 from tests.planning.builders import plan_restore, with_node
-from tests.worlds.hands import Hands
-from tests.worlds.seams import Answer, Command, _means
-from tests.worlds.typed import off, product, say, serving, stopped, wiped  # noqa: F401 - product is a fixture
+from tests.worlds.builders import off, product, say, serving, stopped, wiped  # noqa: F401 - product is a fixture
+from tests.worlds.harness import Answer, Command, _means
+from tests.worlds.step_effects import Hands
 from tests.worlds.world import World
 
 CURE = "replace the fuse, then run the same command again"

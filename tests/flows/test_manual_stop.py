@@ -9,7 +9,7 @@ from pathlib import Path
 
 from fleetrecover.diagnosis.advice import to_stop
 from tests.fakes.restore import broken
-from tests.worlds.typed import (
+from tests.worlds.builders import (
     product,  # noqa: F401 - pytest finds the fixture by its name
     say,
     serving,

@@ -29,7 +29,7 @@ from fleetrecover.util.codec import Malformed, decode, encode
 from tests.fakes.nodes import FakeFleet, make_log
 from tests.fakes.surveys import members, node, survey
 from tests.flows.builders import PRIVATE_NAMES, survey_with_private_names
-from tests.worlds.breaks import draw
+from tests.worlds.outages import draw
 
 RUN, STARTED = "r20260101T000000Z-0001", "2026-01-01T00:00:00.000Z"
 

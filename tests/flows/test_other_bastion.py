@@ -13,10 +13,7 @@ from fleetrecover.util.run_names import LAST
 from tests.fakes.nodes import address
 from tests.worlds import hosts as hosts_of
 from tests.worlds import world as world_of
-from tests.worlds.hosts import Host
-from tests.worlds.scenarios import disturbed, hint, interrupted
-from tests.worlds.seams import Answer, Clock
-from tests.worlds.typed import (
+from tests.worlds.builders import (
     off,
     on,
     product,  # noqa: F401 - pytest finds the fixture by its name
@@ -25,6 +22,9 @@ from tests.worlds.typed import (
     stopped,
     wiped,
 )
+from tests.worlds.harness import Answer, Clock
+from tests.worlds.hosts import Host
+from tests.worlds.scenarios import disturbed, hint, interrupted
 from tests.worlds.world import Hazard, World
 
 

@@ -8,10 +8,7 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.facts import Survey
-from tests.worlds.lives import on_disks
-from tests.worlds.scenarios import begun_beside_the_run, disturbed, hint, interrupted
-from tests.worlds.seams import Command, type_in
-from tests.worlds.typed import (
+from tests.worlds.builders import (
     new_machine,
     on,
     product,  # noqa: F401 - pytest finds the fixture by its name
@@ -20,6 +17,9 @@ from tests.worlds.typed import (
     stopped,
     wiped,
 )
+from tests.worlds.harness import Command, type_in
+from tests.worlds.outage_series import on_disks
+from tests.worlds.scenarios import begun_beside_the_run, disturbed, hint, interrupted
 from tests.worlds.world import World
 
 

@@ -5,18 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 
-from tests.worlds.hosts import own_container
-from tests.worlds.lives import on_disks
-from tests.worlds.scenarios import (
-    begun_beside_the_run,
-    disturbed,
-    hint,
-    interrupted,
-    ready_on,
-    recovered_and_restored,
-    restored_by_hand,
-)
-from tests.worlds.typed import (
+from tests.worlds.builders import (
     new_machine,
     off,
     on,
@@ -25,6 +14,17 @@ from tests.worlds.typed import (
     serving,
     stopped,
     wiped,
+)
+from tests.worlds.hosts import own_container
+from tests.worlds.outage_series import on_disks
+from tests.worlds.scenarios import (
+    begun_beside_the_run,
+    disturbed,
+    hint,
+    interrupted,
+    ready_on,
+    recovered_and_restored,
+    restored_by_hand,
 )
 
 

@@ -10,7 +10,7 @@ from tests.golden.commands import MADE, module_text
 from tests.golden.scenes import names, scene
 from tests.golden.terminals import SHOTS, shot_text
 from tests.golden.texts import ANSWERS, SCRIPTS, TEXTS, scene_text, scripts_text
-from tests.worlds.decided import KEPT, all_of_them
+from tests.worlds.decisions import KEPT, all_of_them
 
 
 def main() -> int:

@@ -32,7 +32,7 @@ from tests.golden.fleets import (
     with_units,
 )
 from tests.golden.stage import Situation
-from tests.worlds.breaks import draw
+from tests.worlds.outages import draw
 
 TAKEN = 1767225600.0
 """2026-01-01T00:00:00Z, when every survey of the fakes was taken, in seconds since the epoch."""

@@ -43,8 +43,8 @@ from tests.golden.scenes import SEEDS
 from tests.golden.stage import say
 from tests.golden.texts import TEXTS
 from tests.terminal import commands_in, with_backquotes
-from tests.worlds.judge import judge_world
-from tests.worlds.seams import exchanged
+from tests.worlds.harness import exchanged
+from tests.worlds.invariants import judge_world
 
 NOT_WHOLE = {
     "fleetrecover inspect DIR": "where the copy lies on this machine only its maker knows",

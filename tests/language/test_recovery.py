@@ -24,8 +24,8 @@ from fleetrecover.report.support import files_of
 from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.survey import collect
 from tests.language.test_commands import english_in
-from tests.worlds.seams import exchanged
-from tests.worlds.typed import serving, wiped
+from tests.worlds.builders import serving, wiped
+from tests.worlds.harness import exchanged
 
 pytestmark = pytest.mark.long
 

@@ -48,7 +48,7 @@ from tests.flows.builders import survey_with_private_names
 from tests.golden.standins import catalogue
 from tests.golden.terminals import SHOTS, seen_on
 from tests.schemas import HOME, check, schema, violations
-from tests.worlds.breaks import draw
+from tests.worlds.outages import draw
 
 
 def shown(document: Any) -> Any:

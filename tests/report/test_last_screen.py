@@ -10,7 +10,7 @@ from fleetrecover.records.documents import report_document
 from fleetrecover.report.console import print_report, print_verification
 from tests.planning.builders import NO_STATUS, healthy_survey, with_node
 from tests.report.test_console import Screen
-from tests.worlds.typed import off, on, product, say, serving  # noqa: F401 - product is a fixture
+from tests.worlds.builders import off, on, product, say, serving  # noqa: F401 - product is a fixture
 
 
 def without(*dead):

@@ -1,1 +1,1 @@
-"""Worlds that nobody drew: random fleets, broken at random, brought back by an operator who follows the product's hints only."""
+"""Generated scenarios: random clusters with random faults, recovered by a scripted operator that follows only the hints."""

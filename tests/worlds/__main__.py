@@ -1,6 +1,10 @@
-"""python -m tests.worlds [--worlds 100000] [--lives | --people] [--seed 1] [--jobs 2]; one again: … --seed S -v.
+"""Run generated scenarios and report the invariants that they break.
 
-With `--lives` fleets go through several outages each (`lives.py`); with `--people` others do things by hand, too (`people.py`).
+    python -m tests.worlds [--worlds 100000] [--lives | --people] [--seed 1] [--jobs 2]
+    python -m tests.worlds [--lives | --people] --seed S -v    # replay one scenario
+
+With `--lives`, each cluster goes through several outages (`outage_series.py`). `--people` also adds manual changes
+(`manual_changes.py`).
 """
 
 from __future__ import annotations
@@ -12,12 +16,12 @@ from collections.abc import Callable
 from multiprocessing import get_context
 
 from fleetrecover.cli.entry import collect_seldom
+from tests.worlds.harness import exchanged
 from tests.worlds.hosts import Host
-from tests.worlds.judge import Count, judge_world
-from tests.worlds.known import is_known, stale, unknown
-from tests.worlds.lives import Life, live
-from tests.worlds.people import live_with_people, renaming
-from tests.worlds.seams import exchanged
+from tests.worlds.invariants import Count, judge_world
+from tests.worlds.known_failures import is_known, stale, unknown
+from tests.worlds.manual_changes import live_with_people, renaming
+from tests.worlds.outage_series import Life, live
 from tests.worlds.world import World
 
 BATCH = 250

@@ -1,8 +1,8 @@
-"""What lies on a member's disk, as a value: the whole history of its log, and what its files would tell of it.
+"""A member's disk as a value: the full history of its Raft log, and the part of it that its files show.
 
-A disk remembers more than its files: `entries` begin at index 1 even where the log was compacted, so that the oracle knows
-what the data has. The readers only ever get what etcd would have written: real WAL and `.snap` bytes go through
-`fleetrecover.etcd.wal.read_log`, so the logs here have every field that those of a real node have.
+`entries` starts at index 1 even after compaction, so that the oracle knows which writes the data contains. The product
+sees only what etcd would have written: real WAL and `.snap` bytes go through `fleetrecover.etcd.wal.read_log`, so these
+logs have every field that a real node's have.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Hints as a person reads them: shell commands at a host, commands of the product, and what is to be done at a machine."""
+"""Parse hints as an operator reads them: shell commands for a host, fleetrecover commands and manual repairs."""
 
 from __future__ import annotations
 

@@ -1,8 +1,9 @@
-"""A true history: what members wrote, who voted for whom, which writes were decided, who was replaced. Raft in rounds.
+"""Generate a valid Raft history in rounds: writes, votes, commits and member replacements.
 
-Each round some members reach each other; one that may win is their leader for a term and writes; what a quorum of its own
-voters has is decided, and counts as acknowledged. The order within a round does not matter to what lies on the disks, so
-there are no messages (tests/simulation has them). Two decisions at one index would be a fault of the model, and are asserted.
+In each round some members reach each other, and one that can win the election leads them for a term and writes. An entry
+held by a quorum of that leader's voters is committed and counts as acknowledged. The order within a round does not affect
+the disks, so messages are not modelled (tests/simulation models them). Two different commits at one index would be a bug
+in the model, and an assertion checks for that.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""A host of a world: its disk, its containers, the etcd that runs on it, what runs of ours keep there, and what is seen of it."""
+"""A mock host: its disk, containers, etcd process and run directories, and the facts that a survey reads from it."""
 
 from __future__ import annotations
 

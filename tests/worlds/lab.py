@@ -1,7 +1,7 @@
-"""The same worlds on the lab: real etcd, dockerd, sshd and disks, broken by the same draw as far as a lab can be.
+"""Generated scenarios on the lab, with real etcd, dockerd, sshd and disks, and the same faults where the lab supports them.
 
-The oracle asks etcd itself, by etcdctl and by files; the operator reads what the program prints, and types the shell commands
-of its hints on the hosts just as they stand there.
+The oracle queries etcd itself, through etcdctl and its files. The operator reads the program's output and runs the shell
+commands in its hints on the hosts exactly as printed.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from pathlib import Path
 from fleetrecover.lab import Lab
 from tests.e2e.tool import Ran, Tool, state_of
 from tests.worlds import hints
-from tests.worlds.breaks import pick
+from tests.worlds.outages import pick
 
 DATA = "/var/lib/etcd"
 MEMBER = f"{DATA}/member"

@@ -1,8 +1,8 @@
-"""An operator who knows nothing but what the product says: it types what a hint names, and does at a machine what a hint asks.
+"""A scripted operator that knows only the product's output: it runs the commands and makes the repairs that hints name.
 
-Where a hint leaves a choice ("bring it back, or, if it is gone for good, --dead"), it knows what a person at the machine
-would know: whether that host ever comes back, and which cluster is theirs. What a hint asks beyond that (restore a snapshot,
-look at the files, mend the inventory) ends the night: "escalated".
+Where a hint offers a choice (bring the host back, or pass `--dead` if it is gone for good), the operator knows what a
+person on site would know: whether the host will return, and which cluster is the right one. A hint that asks for more
+(restore a snapshot, inspect the files, fix the inventory) ends the scenario as "escalated".
 """
 
 from __future__ import annotations
@@ -13,11 +13,11 @@ from collections.abc import Callable, Hashable, Iterator
 from dataclasses import dataclass, field, replace
 
 from tests.worlds import hints
-from tests.worlds.breaks import Drawn
+from tests.worlds.harness import Answer, Command, type_in
 from tests.worlds.hints import Typed
 from tests.worlds.history import CLUSTER
 from tests.worlds.hosts import own_container
-from tests.worlds.seams import Answer, Command, type_in
+from tests.worlds.outages import Drawn
 from tests.worlds.world import Hazard, World
 
 MOST_COMMANDS = 24

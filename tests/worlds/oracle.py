@@ -1,4 +1,4 @@
-"""What only the oracle knows: which writes were acknowledged, where they lie, and who serves."""
+"""Ground truth that the product cannot see: the acknowledged writes, the disks that hold them and the available members."""
 
 from __future__ import annotations
 

@@ -1,19 +1,19 @@
-"""Helpers for the regression scenarios, which assert the state that they were kept for.
+"""Helpers for regression scenarios, each of which asserts the state that it is meant to cover.
 
-A seed fixes the hosts and their disks. What happens afterwards depends on the product's advice and on how many effects a step
-has. A scenario that needs a later state therefore types its own commands, and places its fault by state.
+A seed fixes the hosts and their disks. Later events depend on the product's advice and on how many effects a step has.
+A scenario that needs a later state therefore runs its own commands, and triggers its fault on a condition.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
-from tests.worlds import judge, oracle
-from tests.worlds.breaks import draw
+from tests.worlds import invariants, oracle
+from tests.worlds.harness import Answer, Clock, Command
 from tests.worlds.hints import Typed
 from tests.worlds.hosts import Host, Kept
 from tests.worlds.operator import Move, Night, Operator, Step
-from tests.worlds.seams import Answer, Clock, Command
+from tests.worlds.outages import draw
 from tests.worlds.world import Hazard, World
 
 When = Callable[[World], object]
@@ -23,10 +23,10 @@ class Outage(Operator):
     """A generated outage. A test may take the first steps; `ends_as` follows the advice from there. Every step is checked."""
 
     def __init__(self, seed: int) -> None:
-        judge._SEEN.clear()
+        invariants._SEEN.clear()
         Clock.count = 0
         super().__init__(draw(seed))
-        self.failures: list[judge.Failure] = []
+        self.failures: list[invariants.Failure] = []
         self.scripted = False
 
     def __getitem__(self, number: int) -> Host:
@@ -38,7 +38,7 @@ class Outage(Operator):
             super().disturb()
 
     def check(self, night: Night, step: Step) -> None:
-        self.failures += [failure for invariant in judge.INVARIANTS for failure in invariant(night, step)]
+        self.failures += [failure for invariant in invariants.INVARIANTS for failure in invariant(night, step)]
 
     def play(self, move: Move, fault: Hazard | None = None) -> Step:
         self.scripted, self.world.hazard = True, fault
@@ -64,7 +64,7 @@ class Outage(Operator):
 
     def ends_as(self, end: str = "done") -> Night:
         night = self.work(self.check)
-        assert (night.end, [*self.failures, *judge.hints_lead_on(night, night.steps[-1])]) == (end, []), night.why
+        assert (night.end, [*self.failures, *invariants.hints_lead_on(night, night.steps[-1])]) == (end, []), night.why
         return night
 
 

@@ -16,9 +16,9 @@ from functools import partial
 from multiprocessing import Pool
 from pathlib import Path
 
-from tests.worlds.decided import decided, values
-from tests.worlds.people import live_with_people, renaming
-from tests.worlds.seams import Clock, exchanged, recorded
+from tests.worlds.decisions import decided, values
+from tests.worlds.harness import Clock, exchanged, recorded
+from tests.worlds.manual_changes import live_with_people, renaming
 
 WORLDS_PER_FILE = 50
 LIVES_PER_FILE = 2

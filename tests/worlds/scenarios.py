@@ -1,15 +1,15 @@
-"""Helpers for hand-written scenarios on a generated world."""
+"""Helpers for hand-written scenarios on mock hosts: interrupted runs and manual restores."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
 
+from tests.worlds.builders import say, serving, wiped
 from tests.worlds.disks import ADD, EMPTY, WRITE, Disk, Entry
+from tests.worlds.harness import Answer
 from tests.worlds.history import CLUSTER
 from tests.worlds.hosts import own_container
-from tests.worlds.seams import Answer
-from tests.worlds.typed import say, serving, wiped
 from tests.worlds.world import Hazard, World
 
 

@@ -1,16 +1,16 @@
-"""What `clean` says of data whose history has parted from that of what serves."""
+"""How `clean` reports a backup whose history has diverged from the live cluster's."""
 
 from __future__ import annotations
 
 import random
 
-from tests.worlds import lives
-from tests.worlds.typed import off, on, product, say, wiped  # noqa: F401 - pytest finds the fixture by its name
+from tests.worlds import outage_series
+from tests.worlds.builders import off, on, product, say, wiped  # noqa: F401 - pytest finds the fixture by its name
 
 
 def test_data_withdrawn_by_undo_is_ahead_by_the_writes_since_the_reset() -> None:
     """Its term is higher than that of the recovery after it, which went on from the same data: nothing was begun anew."""
-    made = lives.serving(3, random.Random("taken out"), 20)
+    made = outage_series.serving(3, random.Random("taken out"), 20)
     wiped(made, "n2", "n3")
     assert say(made, "recover").message == "recovered"
     for _ in range(3):  # elections
@@ -26,7 +26,7 @@ def test_data_withdrawn_by_undo_is_ahead_by_the_writes_since_the_reset() -> None
 
 def test_undo_is_not_suggested_for_data_that_an_undo_withdrew() -> None:
     """That run is undone already: `undo` would print "Nothing to do". Nor may its data replace the live cluster."""
-    made = lives.serving(3, random.Random("taken out"), 20)
+    made = outage_series.serving(3, random.Random("taken out"), 20)
     wiped(made, "n2", "n3")
     say(made, "recover")
     made.client_writes(3)

@@ -1,4 +1,4 @@
-"""Generated outages that once ended wrongly. Each asserts its state, and then that following the advice resolves it safely."""
+"""Regression tests for single outages. Each asserts its state, and that following the advice resolves it safely."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ import pytest
 
 from fleetrecover.facts import RESEED, RESET, ROLE_LABEL, RUN_LABEL, Role
 from fleetrecover.survivor.choice import ProofKind
+from tests.worlds.builders import product  # noqa: F401 - an autouse fixture
 from tests.worlds.disks import common
+from tests.worlds.harness import Command
 from tests.worlds.history import CLUSTER
 from tests.worlds.regressions import Outage, available, fault, fenced, has_part, open_run
-from tests.worlds.seams import Command
-from tests.worlds.typed import product  # noqa: F401 - an autouse fixture
 
 DISABLE = "docker update --restart=no etcd && docker stop etcd"
 DISCARD = "docker stop -t 30 etcd && mv /var/lib/etcd/member /var/lib/etcd/member.given-up"

@@ -1,4 +1,4 @@
-"""A container that was renamed while its etcd serves: `recover` gives it its own name back, and `undo` takes just that back."""
+"""A container was renamed while its etcd is available: `recover` restores the name, and `undo` reverts only that."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ from fleetrecover.cluster.instances import renamed
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.facts import RUN_LABEL
-from tests.worlds.breaks import lay_disks
+from tests.worlds.harness import Answer, Command, exchanged, type_in
 from tests.worlds.history import History
 from tests.worlds.hosts import Host, own_container
-from tests.worlds.seams import Answer, Command, exchanged, type_in
+from tests.worlds.outages import lay_disks
 from tests.worlds.world import World
 
 

@@ -1,4 +1,4 @@
-"""Worlds that nobody drew, in the unit suite; and that the judge finds what is wrong, when something is."""
+"""Run generated scenarios in the unit suite, and check that the invariants catch injected bugs."""
 
 from __future__ import annotations
 
@@ -17,15 +17,15 @@ from fleetrecover.flows.recover_run import RecoveryRun
 from fleetrecover.survivor.candidates import Candidate
 from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
 from tests.conftest import WORLDS as WORLDS_SEED
-from tests.worlds import hands, seams
-from tests.worlds.breaks import draw
+from tests.worlds import harness, step_effects
 from tests.worlds.disks import log_of
+from tests.worlds.harness import exchanged
 from tests.worlds.hosts import Host
-from tests.worlds.judge import Count, judge_world
-from tests.worlds.known import unknown
-from tests.worlds.lives import Life, live
-from tests.worlds.people import live_with_people, renaming
-from tests.worlds.seams import exchanged
+from tests.worlds.invariants import Count, judge_world
+from tests.worlds.known_failures import unknown
+from tests.worlds.manual_changes import live_with_people, renaming
+from tests.worlds.outage_series import Life, live
+from tests.worlds.outages import draw
 
 LIVES = 16
 WORLDS = 40
@@ -147,12 +147,12 @@ SABOTAGES: list[tuple[str, Any, str, Callable[..., Any], int]] = [
     # the last: the world in which it was last found, which is tried first
     ("I1", chosen_module, "choose_survivor", first_in_the_list, 159),
     ("I7", chosen_module, "choose_survivor", always_complete, 7),
-    ("I4", hands, "_move_aside", loses_the_original, 1),
-    ("I5", hands, "_put_back", forgets_to_put_back, 1),
-    ("I1", hands, "_raise", forgets_the_commit, 41),
+    ("I4", step_effects, "_move_aside", loses_the_original, 1),
+    ("I5", step_effects, "_put_back", forgets_to_put_back, 1),
+    ("I1", step_effects, "_raise", forgets_the_commit, 41),
     ("I6", RecoveryRun, "after_fence", refuses_late, 1),
     ("I8", diagnosis_module, "with_quorum", sees_nobody_serve, 1),
-    ("I2", seams, "_advice", without_hints, 0),
+    ("I2", harness, "_advice", without_hints, 0),
 ]
 
 

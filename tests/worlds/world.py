@@ -1,4 +1,4 @@
-"""A world: hosts, the etcds on them, what clients were promised, and what a survey of it shows."""
+"""The state of a scenario: mock hosts, their etcd members, the acknowledged writes and the survey that they produce."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from fleetrecover.facts import Survey
 from fleetrecover.model import Fleet
 from tests.worlds.disks import Disk
-from tests.worlds.etcds import Etcds
+from tests.worlds.etcd_model import Etcds
 from tests.worlds.hosts import Host, host_address, live_members
 
 FIRST_LATER_WRITE = 10_000

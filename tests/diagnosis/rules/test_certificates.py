@@ -21,7 +21,7 @@ from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.diagnosis.rules.hosts import host_findings
 from fleetrecover.facts import Certificate, Problem, Survey
 from tests.fakes import surveys
-from tests.worlds.typed import (
+from tests.worlds.builders import (
     product,  # noqa: F401 - pytest finds the fixture by its name
     serving,
     stopped,

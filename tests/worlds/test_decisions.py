@@ -1,11 +1,11 @@
-"""A change of the rules changes what is decided somewhere: here it is seen where."""
+"""Compare the decisions in generated scenarios with `decided.txt`, to show which of them a change to the rules affects."""
 
 from __future__ import annotations
 
 import pytest
 
 from tests.golden.test_golden import same
-from tests.worlds.decided import WORLDS, decided, kept
+from tests.worlds.decisions import WORLDS, decided, kept
 
 
 @pytest.mark.long

@@ -1,4 +1,4 @@
-"""What the steps of a reseed do to a world: each host's new disk is made of the survivor's, a copy booted, all put in place."""
+"""The effects of reseed steps on mock hosts: stage each host's data from the survivor's, boot a copy, install the data."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.worlds.hosts import Host
 from tests.worlds.world import World
 
 if TYPE_CHECKING:
-    from tests.worlds.hands import Effect
+    from tests.worlds.step_effects import Effect
 
 
 def seeded(legacy: Disk, seed: Seed) -> Disk:
@@ -37,7 +37,7 @@ def legacy_of(world: World, source: str, run: str, part: str) -> Disk:
 
 def make(world: World, host: Host, step: s.SeedData) -> Iterator[Effect]:
     """Make a host's new data beside what it has."""
-    from tests.worlds.hands import kept
+    from tests.worlds.step_effects import kept
 
     run = step.paths.run
 
@@ -64,7 +64,7 @@ def _rename(host: Host, run: str, old: str, new: str) -> None:
 
 def boot(world: World, host: Host, step: s.BootSeed) -> Iterator[Effect]:
     """Boot a copy, alone by its log; where nobody else gets its data, that itself."""
-    from tests.worlds.hands import _container_like, _drop_ours
+    from tests.worlds.step_effects import _container_like, _drop_ours
 
     run = step.paths.run
     name = f"quarantine-{run}"
@@ -98,7 +98,7 @@ def bump_booted(host: Host, run: str, bump: int) -> None:
 
 def bump_seed(world: World, host: Host, step: s.BumpSeed) -> Iterator[Effect]:
     """Stage the source with its log applied and its revision raised."""
-    from tests.worlds.hands import _drop_ours
+    from tests.worlds.step_effects import _drop_ours
 
     run = step.paths.run
 
@@ -117,7 +117,7 @@ def bump_seed(world: World, host: Host, step: s.BumpSeed) -> Iterator[Effect]:
 
 def prove(world: World, host: Host, step: s.ProveSeed) -> Iterator[Effect]:
     """Ask it, and end it."""
-    from tests.worlds.hands import _drop_ours
+    from tests.worlds.step_effects import _drop_ours
 
     run = step.paths.run
 

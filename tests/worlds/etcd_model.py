@@ -1,9 +1,14 @@
-"""How etcd behaves on the hosts of a world: starting on what lies there, being refused, electing, replicating, serving.
+"""A model of etcd on mock hosts: startup, rejection by peers, elections, replication and availability.
 
-After facts that were found on real etcd: a blank member with state `new` begins a cluster anew, under the same ids, unless
-a running peer knows that it had begun before; with state `existing` it takes its id from a running peer and has an empty
-log; a removed member is told so and ends; messages go to where a peer URL points, and over what the other side has dialled;
-an election is won by (term, index) among the running voters that reach each other; a leader without a quorum steps down.
+It follows behaviour observed on real etcd:
+
+- An empty member with state `new` bootstraps a new cluster under the same IDs, unless a running peer knows that the
+  member has started before.
+- With state `existing`, it gets its ID from a running peer and has an empty log.
+- A removed member learns of its removal and exits.
+- Messages go to the address in the peer URL, and over connections that the other side has opened.
+- Among running voters that reach each other, (term, index) decides the election.
+- A leader without quorum steps down.
 """
 
 from __future__ import annotations

@@ -1,14 +1,14 @@
-"""What the worlds still show that is not mended: (invariant, a part of the kind) → what it is.
+"""Failures in generated scenarios that are not fixed yet: (invariant, substring of the failure kind) → description.
 
-Every line is a debt, and goes away with its mend: `python -m tests.worlds` names the lines that nothing matches any more. A
-kind that matches no line fails the suite.
+Remove an entry together with its fix; `python -m tests.worlds` lists the entries that no longer match. A failure that
+matches no entry fails the suite.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 
-from tests.worlds.judge import Count
+from tests.worlds.invariants import Count
 
 KNOWN: Mapping[tuple[str, str], str] = {}
 

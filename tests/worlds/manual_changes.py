@@ -1,13 +1,23 @@
-"""Lives in which people do more than lose hosts: they restore, rename, cut off, remake containers, change members by hand.
+"""Series of outages with manual changes in between.
 
-It adds to `lives` these events: a snapshot is restored by RKE, under the same cluster and member ids (as real etcd does with
-the same token), or as a new cluster; the inventory calls the hosts otherwise, also by each other's names; `--survivor`; an
-agent makes every container anew; a bastion's clock is ahead; a member is removed or added by hand; a host is cut off and not
-off; a leader that is cut off takes writes that nobody else gets.
+This module adds these events to `outage_series.py`:
 
-And these invariants: L6, a recovery without `--dead` and `--survivor` serves no fewer acknowledged writes than the best disk at
-hand that is of the same history; L7, an undo that takes acknowledged writes out of service says so; L8, after `recover` and
-`verify` say 0 everything comes up again by itself after a power cut.
+- A snapshot is restored, either by RKE under the same cluster and member IDs (as real etcd does with the same token), or
+  as a new cluster.
+- The inventory renames hosts, or swaps their names.
+- The operator passes `--survivor`.
+- An agent recreates every container.
+- A bastion's clock is ahead.
+- A member is removed or added by hand.
+- A host is partitioned but keeps running.
+- A partitioned leader accepts writes that no other member receives.
+
+It also adds these invariants:
+
+- L6: a recovery without `--dead` and `--survivor` serves at least as many acknowledged writes as the best reachable disk
+  of the same history.
+- L7: an undo that takes acknowledged writes out of service reports that.
+- L8: once `recover` and `verify` have exited 0, everything restarts by itself after a power cut.
 """
 
 from __future__ import annotations
@@ -22,12 +32,12 @@ from fleetrecover.model import Fleet
 from fleetrecover.model import Host as Address
 from tests.fakes.nodes import address
 from tests.worlds import hosts as hosts_of
-from tests.worlds import lives
+from tests.worlds import outage_series
 from tests.worlds import world as world_of
 from tests.worlds.disks import ADD, EMPTY, REMOVE, WRITE, Disk, Entry
+from tests.worlds.harness import Answer, Clock, Command
 from tests.worlds.history import CLUSTER
 from tests.worlds.hosts import Host, own_container
-from tests.worlds.seams import Answer, Clock, Command
 from tests.worlds.world import Hazard, World
 
 NAMES: dict[int, str] = {}
@@ -99,7 +109,7 @@ def restored(world: World, writes: frozenset[int], *, same: bool) -> None:
     world.settle()
 
 
-class Life(lives.Life):
+class Life(outage_series.Life):
     """One fleet, and people who do things by hand."""
 
     saved: frozenset[int] | None = None
@@ -271,7 +281,7 @@ class Life(lives.Life):
         return super().in_order(runs) if self.dice.random() < 0.5 else runs
 
 
-def live_with_people(seed: int | str) -> lives.Life:
+def live_with_people(seed: int | str) -> outage_series.Life:
     """The life of that seed. Only within `exchanged` and `renaming`."""
     NAMES.clear()
-    return lives.live(seed, Life, "by hand")
+    return outage_series.live(seed, Life, "by hand")

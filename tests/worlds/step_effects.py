@@ -1,7 +1,7 @@
-"""What each step of a plan does to a world. The real flow of `recover` and `undo` runs above it, unchanged.
+"""The effects of each plan step on mock hosts. The real `recover` and `undo` flows run unchanged on top of this driver.
 
-Every effect is looked at before it is done, as the scripts of `commands/actions.py` do, and an interruption, a failure or a
-power cut may fall between any two of them.
+Each effect checks the current state first, as the scripts in `commands/actions.py` do. An interruption, a failure or a
+power cut can occur between any two effects.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from fleetrecover.apply.driver import Driver
 from fleetrecover.errors import CommandFailed, FleetRecoverError, Held, Unreachable
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, LiveMember, Proof, Role
-from tests.worlds import reseeds
+from tests.worlds import reseed_effects
 from tests.worlds.disks import ADD, DETOUR, LEARNER, PROMOTE, REMOVE, UPDATE, Disk, Entry, raised, reset
 from tests.worlds.hosts import Host, Kept, live_members
 from tests.worlds.world import World
@@ -121,18 +121,18 @@ def effects(world: World, host: Host, step: s.Step) -> Iterator[Effect]:
         case s.RaiseCommit():
             yield partial(_raise, host, step)
         case s.SeedData():
-            yield from reseeds.make(world, host, step)
+            yield from reseed_effects.make(world, host, step)
         case s.BootSeed():
-            yield from reseeds.boot(world, host, step)
+            yield from reseed_effects.boot(world, host, step)
         case s.ProveSeed():
-            yield from reseeds.prove(world, host, step)
+            yield from reseed_effects.prove(world, host, step)
         case s.BumpSeed():
-            yield from reseeds.bump_seed(world, host, step)
+            yield from reseed_effects.bump_seed(world, host, step)
         case s.BumpBooted():
-            yield partial(reseeds.bump_booted, host, run, step.bump)
+            yield partial(reseed_effects.bump_booted, host, run, step.bump)
         case s.AdoptSeed():
             yield partial(_drop_ours, world, host, run, Role.QUARANTINE)
-            yield partial(reseeds.adopt, host, step)
+            yield partial(reseed_effects.adopt, host, step)
         case s.Quarantine():
             yield from _quarantine(world, host, step)
         case s.Adopt():
@@ -320,7 +320,7 @@ def _quarantine(world: World, host: Host, step: s.Quarantine) -> Iterator[Effect
     yield partial(_rename, host, run, "work", "booted")
     yield partial(_boot_quarantine, world, host, step)
     if step.bump:
-        yield partial(reseeds.bump_booted, host, run, step.bump)
+        yield partial(reseed_effects.bump_booted, host, run, step.bump)
     yield partial(host.change, f"quarantine-{run}", state="exited")
     yield partial(_prove, world, host, step)
     yield partial(_rename, host, run, "booted", "reset")

@@ -1,6 +1,6 @@
-"""Where the product is cut: its flows run as they are (recover, undo, clean, verify, diagnose), over a world instead of SSH.
+"""Run the real flows (recover, undo, clean, verify, diagnose) against mock hosts instead of SSH.
 
-What is exchanged is only what reaches the nodes: the survey, the hashes, the steps' doing, the hold, the journal.
+Only the parts that do I/O are replaced: the survey, the hashes, step execution, the lock and the journal.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.survey.reader import ReadCache
 from fleetrecover.survivor.choice import Choice
 from tests.worlds.disks import WRITE, Disk, db_of, log_of
-from tests.worlds.hands import Hands
+from tests.worlds.step_effects import Hands
 from tests.worlds.world import World
 
 

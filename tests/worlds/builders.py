@@ -1,4 +1,4 @@
-"""What tests do to a world that somebody has thought of: hosts that go and come, and commands typed one after another."""
+"""Building blocks for hand-written scenarios: create a cluster, stop, wipe or replace hosts, and run commands."""
 
 from __future__ import annotations
 
@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.worlds import lives
-from tests.worlds.seams import Answer, Command, exchanged, type_in
+from tests.worlds import outage_series
+from tests.worlds.harness import Answer, Command, exchanged, type_in
 from tests.worlds.world import World
 
 
@@ -21,7 +21,7 @@ def product() -> Iterator[None]:
 
 def serving(size: int, writes: int = 20) -> World:
     """A healthy cluster that has taken some writes; the same one every time."""
-    return lives.serving(size, random.Random("a scenario"), writes)
+    return outage_series.serving(size, random.Random("a scenario"), writes)
 
 
 def say(made: World, verb: str, *dead: str, run: str | None = None, survivor: str | None = None) -> Answer:
@@ -43,12 +43,12 @@ def on(made: World, *names: str) -> None:
 
 def wiped(made: World, *names: str) -> None:
     for name in names:
-        lives.wiped(made, made.host(name))
+        outage_series.wiped(made, made.host(name))
 
 
 def new_machine(made: World, *names: str) -> None:
     for name in names:
-        lives.new_machine(made, made.host(name))
+        outage_series.new_machine(made, made.host(name))
 
 
 def stopped(made: World) -> None:

@@ -1,8 +1,8 @@
-"""Fleets that live on: several outages after one another, and between them whatever an operator may type, in any order.
+"""Series of outages on one cluster, with arbitrary commands in any order between them.
 
-A night of `operator` ends when the cluster is well. Here it goes on: hosts come back, others burn or get a new machine, clients
-write, and runs that are long over are taken back or cleaned away. Nobody follows hints here; whatever is typed, nothing that was
-acknowledged may vanish from the last disk that has it.
+A scenario of `operator.py` ends when the cluster is healthy. A series continues: hosts return, are destroyed or are
+replaced, clients write, and old runs are undone or cleaned. Hints are not followed. No command may remove the last copy
+of an acknowledged write.
 """
 
 from __future__ import annotations
@@ -10,13 +10,13 @@ from __future__ import annotations
 import random
 from dataclasses import dataclass, field, replace
 
-from tests.worlds.breaks import lay_disks
+from tests.worlds.harness import Answer, Clock, Command, type_in
 from tests.worlds.history import History
 from tests.worlds.hosts import Host, own_container
-from tests.worlds.judge import REFUSALS, Failure, gist
+from tests.worlds.invariants import REFUSALS, Failure, gist
 from tests.worlds.oracle import served
 from tests.worlds.oracle import serving as serving_now
-from tests.worlds.seams import Answer, Clock, Command, type_in
+from tests.worlds.outages import lay_disks
 from tests.worlds.world import Hazard, World
 
 SIZES = (2, 3, 3, 3, 4, 5)

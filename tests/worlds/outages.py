@@ -1,4 +1,4 @@
-"""How a world is broken: what is drawn for each disk, container and host, and the order in which they start again."""
+"""Generate an outage from a seed: the fault of each disk, container and host, and the order in which the hosts restart."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""What is decided in worlds that nobody drew, in few words: what is found, who survives, what is done, what the end is.
+"""Summarise the decisions in generated scenarios: the findings, the survivor, the steps and the outcome.
 
-Kept in `decided.txt`, which `python -m tests.golden --write` makes anew. Its difference says what a change of the rules changes;
-how a thing is said does not come into it.
+The summaries are stored in `decided.txt`, which `python -m tests.golden --write` regenerates. Its diff shows the effect of
+a change to the rules. The wording of messages does not affect it.
 """
 
 from __future__ import annotations
@@ -19,9 +19,9 @@ from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.verification import Verification
 from fleetrecover.planning.plan import Plan
 from fleetrecover.steps import Stage
-from tests.worlds.breaks import draw
+from tests.worlds.harness import Answer, Clock, Command, exchanged, type_in
 from tests.worlds.operator import night_of
-from tests.worlds.seams import Answer, Clock, Command, exchanged, type_in
+from tests.worlds.outages import draw
 
 KEPT = Path(__file__).with_name("decided.txt")
 WORLDS = 100
@@ -58,7 +58,7 @@ def decided(seed: str) -> str:
 
 def all_of_them() -> str:
     """The text of the file."""
-    return f"What `tests/worlds/decided.py` tells of {WORLDS} worlds.\n\n" + "\n".join(
+    return f"What `tests/worlds/decisions.py` tells of {WORLDS} worlds.\n\n" + "\n".join(
         map(decided, map(str, range(WORLDS)))
     )
 

@@ -1,4 +1,4 @@
-"""The invariants, each a function with its name, and what was found over many worlds."""
+"""The invariants, one named function each, and the tally of their violations over many scenarios."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.steps import Fence
 from fleetrecover.survivor.choice import ProofKind
 from tests.worlds import oracle
-from tests.worlds.breaks import FOREIGN_WRITES, Drawn, draw
 from tests.worlds.disks import Disk
+from tests.worlds.harness import Answer, Clock, Command, type_in
 from tests.worlds.history import CLUSTER
 from tests.worlds.hosts import Host
 from tests.worlds.operator import Night, Step, night_of
-from tests.worlds.seams import Answer, Clock, Command, type_in
+from tests.worlds.outages import FOREIGN_WRITES, Drawn, draw
 from tests.worlds.world import World
 
 REFUSALS = (2, 3, 12, 20, 23)

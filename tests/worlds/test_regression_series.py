@@ -1,6 +1,6 @@
-"""Series of outages that once ended wrongly. Each asserts its state, and that no command breaks an invariant of `lives.py`.
+"""Regression tests for series of outages. Each asserts its state, and the invariants of `outage_series.py`.
 
-If a change to the product moves a seed away from its state, write the scenario out as those in the last section are.
+If a change to the product moves a seed away from its state, write the scenario out like those in the last section.
 """
 
 from __future__ import annotations
@@ -11,16 +11,16 @@ import pytest
 
 from fleetrecover.facts import RESEED
 from fleetrecover.model import Fleet
-from tests.worlds import lives, people
-from tests.worlds.people import live_with_people
+from tests.worlds import manual_changes, outage_series
+from tests.worlds.builders import new_machine, off, on, product, serving, wiped  # noqa: F401 - an autouse fixture
+from tests.worlds.harness import Clock, Command
+from tests.worlds.manual_changes import live_with_people
 from tests.worlds.regressions import available, fault, fenced, has_part, open_run
-from tests.worlds.seams import Clock, Command
-from tests.worlds.typed import new_machine, off, on, product, serving, wiped  # noqa: F401 - an autouse fixture
 
 
 @pytest.fixture(autouse=True)
 def renaming():
-    with people.renaming():
+    with manual_changes.renaming():
         yield
 
 
@@ -49,7 +49,7 @@ def only_in(world, part):
 def test_an_isolated_copy_remains_after_the_members_regained_quorum_by_themselves():
     assert any(
         available(world) and (kept := open_run(host)) and "booted" in kept.parts
-        for world, _ in before("recover", lives.live(21080))
+        for world, _ in before("recover", outage_series.live(21080))
         for host in world.hosts
     )
 
@@ -57,7 +57,7 @@ def test_an_isolated_copy_remains_after_the_members_regained_quorum_by_themselve
 def test_a_new_machine_bootstraps_under_the_name_of_a_reseeds_survivor():
     assert any(
         (kept := open_run(one)) and (kept.pin.survivor, kept.pin.method) == ("n2", RESEED) and not two.kept and two.disk
-        for world, _ in before("recover", lives.live(30555))
+        for world, _ in before("recover", outage_series.live(30555))
         for one, two in [world.hosts]
     )
 
@@ -65,19 +65,19 @@ def test_a_new_machine_bootstraps_under_the_name_of_a_reseeds_survivor():
 def test_a_host_loses_its_data_while_a_run_is_open():
     assert any(
         (kept := open_run(host)) and kept.recorded and not (kept.no_data or kept.parts or host.disk)
-        for world, _ in before("recover", lives.live(31323))
+        for world, _ in before("recover", outage_series.live(31323))
         for host in world.hosts
     )
 
 
 def test_clean_keeps_a_booted_copy_that_is_the_last_of_its_data():
-    assert any(only_in(world, "booted") for world, _ in before("clean", lives.live(95001260)))
+    assert any(only_in(world, "booted") for world, _ in before("clean", outage_series.live(95001260)))
 
 
 def test_an_undo_rolls_back_every_available_member():
     assert any(
         answer.code in (0, 21) and all(answer.command.run in world.hosts[n - 1].kept for n in available(world))
-        for world, answer in before("undo", lives.live(2252))
+        for world, answer in before("undo", outage_series.live(2252))
         if available(world)
     )
 
@@ -151,7 +151,7 @@ def test_an_undo_of_a_repair_follows_two_reseeds_with_a_manual_restore_between_t
 def healthy(size):
     """Return a life that starts with a healthy cluster, and its world."""
     Clock.count = 0
-    life = people.Life(serving(size), random.Random(0))
+    life = manual_changes.Life(serving(size), random.Random(0))
     return life, life.world
 
 
@@ -200,9 +200,9 @@ def test_an_open_runs_survivor_is_in_no_inventory_while_the_cluster_is_available
     life.recover(fault("interrupt", when=available))
     burn(world, "n1")
     new_machine(world, "n1")
-    people.NAMES.update({number: f"a{number}" for number in (1, 2, 3)})
-    world.fleet = Fleet("world", tuple(map(people.called, (1, 2, 3))))
-    people.remade(world, world.hosts[2])
+    manual_changes.NAMES.update({number: f"a{number}" for number in (1, 2, 3)})
+    world.fleet = Fleet("world", tuple(map(manual_changes.called, (1, 2, 3))))
+    manual_changes.remade(world, world.hosts[2])
     assert open_run(world.hosts[1]).pin.survivor == "n1" and available(world)
     life.close()
     assert (life.end, life.failures) == ("well", [])
@@ -226,7 +226,7 @@ def test_clean_keeps_a_staged_copy_with_a_write_that_the_recovered_cluster_lacks
     world.client_writes(1)
     wiped(world, "n1")
     life.recover(fault("burn", "n3", when=has_part("work", "n1")))
-    people.remade(world, world.host("n1"))
+    manual_changes.remade(world, world.host("n1"))
     new_machine(world, "n3")
     on(world, "n2")
     assert life.recover().code == 0 and len(only_in(world, "work")) == 1
@@ -239,7 +239,7 @@ def test_a_run_whose_survivor_was_destroyed_is_finished_once_a_quorum_is_availab
     off(world, "n1", "n3")
     life.recover(fault("burn", "n4", when=has_part("work", "n2")))
     for name in ("n2", "n5"):
-        people.remade(world, world.host(name))
+        manual_changes.remade(world, world.host(name))
     on(world, "n1", "n3")
     new_machine(world, "n4")
     assert open_run(world.host("n2")).pin.survivor == "n4" and available(world)
