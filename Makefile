@@ -81,16 +81,16 @@ generated: $(READY)  ## 100,000 outages, 100,000 Raft histories, and larger samp
 nightly: test-all  ## another name for test-all
 
 fault-matrix: lab-tools  ## break everything at every moment, run again; writes benchmarks/results/fault-matrix.md
-	@$(BIN)/python -m benchmarks.fault_matrix $(ARGS)
+	@$(BIN)/python -m tests.harness.fault_matrix $(ARGS)
 
 soak: lab-tools  ## 20 recoveries in a row on one lab, each from another break
-	@$(BIN)/python -m benchmarks.soak $(ARGS)
+	@$(BIN)/python -m tests.harness.soak $(ARGS)
 
 mutants: $(READY)  ## change one line at a time: do the unit tests notice? (400 drawn; ARGS=--all for all)
 	@$(BIN)/python -m tests.mutation $(ARGS)
 
 roundtrip: $(READY)  ## 500 generated containers, rebuilt and compared on a real dockerd (runlike beside it if installed)
-	@$(BIN)/python benchmarks/roundtrip.py $(ARGS)
+	@$(BIN)/python -m tests.harness.roundtrip $(ARGS)
 
 wheel: $(READY)  ## dist/fleetrecover-VERSION-py3-none-any.whl: for pip, pipx or uv
 	@$(BIN)/python -m pip wheel --quiet --no-deps --no-build-isolation --wheel-dir dist .

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.faulty import RUN_ID, Fault, Point
 from fleetrecover.flows.session import new_run
+from tests.harness.faulty import RUN_ID, Fault, Point
 
 KINDS = ("kill", "power", "cut", "dockerd", "dockerd-crash", "none")
 
@@ -24,7 +24,7 @@ def test_each_kind_of_fault_can_be_injected(tmp_path: Path, mend_after: float | 
         words.append(str(tmp_path / f"{kind}.json"))
         Path(words[-1]).write_text(fault.dumps())
     code = (
-        "import sys; from pathlib import Path; from benchmarks.faulty import Fault, wrap\n"
+        "import sys; from pathlib import Path; from tests.harness.faulty import Fault, wrap\n"
         "for word in sys.argv[1:]: wrap(Fault.load(Path(word)))"
     )
     done = subprocess.run([sys.executable, "-c", code, *words], capture_output=True, text=True, check=False)

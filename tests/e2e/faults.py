@@ -1,4 +1,4 @@
-"""Random cells of the fault matrix (benchmarks/fault_matrix.py) as tests.
+"""Random cells of the fault matrix (tests/harness/fault_matrix.py) as tests.
 
 The seed is in the header of the run; $FLEETRECOVER_SEED gives it again, $FLEETRECOVER_CELLS how many cells each test runs.
 """
@@ -8,10 +8,10 @@ from __future__ import annotations
 import os
 import random
 
-from benchmarks import fault_matrix as matrix
-from benchmarks.faulty import Fault, Point
 from fleetrecover.lab import Lab
 from tests.conftest import SEED
+from tests.harness import fault_matrix as matrix
+from tests.harness.faulty import Fault, Point
 
 VERSIONS = ("3.4.23", "3.5.30")
 

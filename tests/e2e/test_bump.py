@@ -6,7 +6,6 @@ import json
 
 import pytest
 
-from benchmarks.faulty import Point
 from fleetrecover.cluster.bumps import BUMP_STEP
 from fleetrecover.lab import Lab
 from tests.e2e.conftest import Fleet
@@ -14,6 +13,7 @@ from tests.e2e.faults import killed
 from tests.e2e.outages import assert_whole
 from tests.e2e.snapshots import by_clock, content, restored, saved
 from tests.e2e.tool import tree_hash
+from tests.harness.faulty import Point
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 

@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.faulty import Point
 from fleetrecover.lab import Lab, kubespray, systemd
 from fleetrecover.lab.breaks import BREAKAGES
 from fleetrecover.lab.layout import UNITS
@@ -19,6 +18,7 @@ from tests.e2e.newcomer import newcomer_fixture  # noqa: F401 - a fixture
 from tests.e2e.outages import assert_whole, lose_two_at_rest, power_cut
 from tests.e2e.test_init import init
 from tests.e2e.tool import Tool, leader_of, tree_hash
+from tests.harness.faulty import Point
 
 pytestmark = [
     pytest.mark.lab,

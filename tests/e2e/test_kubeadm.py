@@ -8,7 +8,6 @@ import json
 import pytest
 import yaml
 
-from benchmarks.faulty import Point
 from fleetrecover.lab import Lab, control_plane, workload
 from fleetrecover.lab.api_client import Watcher
 from fleetrecover.lab.system import wait_until
@@ -16,6 +15,7 @@ from tests.e2e.conftest import Fleet
 from tests.e2e.faults import killed
 from tests.e2e.snapshots import DIRECTORY, content, restored, saved
 from tests.e2e.test_static_pod import manifests
+from tests.harness.faulty import Point
 
 pytestmark = pytest.mark.lab
 

@@ -13,13 +13,13 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.faulty import Point
 from fleetrecover.lab import Lab
 from fleetrecover.lab.system import wait_until
 from tests.e2e.conftest import Fleet
 from tests.e2e.faults import killed
 from tests.e2e.tool import ROOT, Tool
 from tests.etcd.writers import lease
+from tests.harness.faulty import Point
 
 pytestmark = pytest.mark.lab
 

@@ -6,12 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.fault_matrix import picture
 from fleetrecover.lab import conda, packages
 from tests.e2e.conftest import Fleet
 from tests.e2e.outages import assert_whole, lose_most
 from tests.e2e.snapshots import saved
 from tests.e2e.tool import original_containers
+from tests.harness.fault_matrix import picture
 
 pytestmark = pytest.mark.lab
 

@@ -9,7 +9,6 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.shapes import MAKES, manage, unmanage
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.units import drop_in
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -25,6 +24,7 @@ from tests.e2e.conftest import ELECTION, Fleet
 from tests.e2e.outages import assert_whole
 from tests.e2e.scenes import lose_two
 from tests.e2e.test_findings import SSL, expired_certificate
+from tests.harness.shapes import MAKES, manage, unmanage
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 

@@ -6,7 +6,6 @@ import shutil
 
 import pytest
 
-from benchmarks.faulty import Point
 from fleetrecover.lab import Lab
 from tests.e2e.conftest import Fleet
 from tests.e2e.faults import killed
@@ -18,6 +17,7 @@ from tests.e2e.outages import (
     write_and_kill,
 )
 from tests.e2e.tool import original_containers, restart_policy, state_of, tree_hash
+from tests.harness.faulty import Point
 
 pytestmark = pytest.mark.lab
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from benchmarks.faulty import Point
 from fleetrecover.lab import Lab
 from tests.e2e.conftest import Fleet
 from tests.e2e.faults import killed
+from tests.harness.faulty import Point
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 

@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.fault_matrix import picture
 from fleetrecover.apply import reseed, seed_source
 from fleetrecover.lab.system import wait_until
 from tests.e2e.conftest import Fleet
@@ -15,6 +14,7 @@ from tests.e2e.faults import some_cells
 from tests.e2e.outages import assert_whole, lose_most, tells_members
 from tests.e2e.test_proof import reseeded
 from tests.e2e.tool import Tool, original_containers, tree_hash
+from tests.harness.fault_matrix import picture
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 

@@ -2,7 +2,6 @@
 
 import pytest
 
-from benchmarks.faulty import Point
 from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.lab.breaks import BREAKAGES
 from fleetrecover.lab.damage import tear_database, tear_wal
@@ -11,6 +10,7 @@ from tests.e2e.faults import killed
 from tests.e2e.outages import assert_whole
 from tests.e2e.tool import tree_hash
 from tests.etcd.damage import last_leaf_short
+from tests.harness.faulty import Point
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 

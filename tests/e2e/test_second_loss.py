@@ -6,12 +6,12 @@ import re
 
 import pytest
 
-from benchmarks.faulty import Point
 from fleetrecover.runtime import manual
 from tests.e2e.advice import type_lines, types, with_sudo_password
 from tests.e2e.conftest import Fleet
 from tests.e2e.faults import killed
 from tests.e2e.snapshots import content
+from tests.harness.faulty import Point
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 

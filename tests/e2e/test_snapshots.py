@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.faulty import Point
 from fleetrecover.lab.rke import version_tuple
 from tests.e2e.conftest import Fleet
 from tests.e2e.faults import killed
 from tests.e2e.snapshots import DIRECTORY, by_clock, content, destroy, hash_at, restored, saved
 from tests.e2e.tool import original_containers, state_of
+from tests.harness.faulty import Point
 from tests.schemas import check
 from tests.worlds.lab import damage
 

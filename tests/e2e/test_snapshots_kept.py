@@ -7,14 +7,14 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks import fault_matrix as matrix
-from benchmarks.faulty import Point
 from fleetrecover.lab import Lab, rke
 from fleetrecover.steps import ROLLING
 from tests.e2e.conftest import Fleet
 from tests.e2e.faults import killed
 from tests.e2e.snapshots import DIRECTORY, content, destroy, restored, saved
 from tests.e2e.tool import Tool
+from tests.harness import fault_matrix as matrix
+from tests.harness.faulty import Point
 
 pytestmark = pytest.mark.lab
 

@@ -6,13 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks import fault_matrix as matrix
-from benchmarks.faulty import Fault, Point
 from fleetrecover.lab import Lab, debian, systemd
 from tests.e2e.conftest import Fleet
 from tests.e2e.outages import assert_whole, lose_two_at_rest, power_cut, write_and_kill
 from tests.e2e.snapshots import saved
 from tests.e2e.tool import Tool, tree_hash
+from tests.harness import fault_matrix as matrix
+from tests.harness.faulty import Fault, Point
 
 pytestmark = [
     pytest.mark.lab,

@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.fault_matrix import CORRUPT, HOSTS, break_cluster, picture
-from benchmarks.faulty import SURVIVOR
 from fleetrecover.lab import Lab, rke
 from fleetrecover.steps import ROLLING
 from tests.e2e.conftest import Fleet
 from tests.e2e.tool import Tool
+from tests.harness.fault_matrix import CORRUPT, HOSTS, break_cluster, picture
+from tests.harness.faulty import SURVIVOR
 
 pytestmark = pytest.mark.lab
 

@@ -7,12 +7,12 @@ from collections.abc import Iterator
 
 import pytest
 
-from benchmarks.shapes import MAKES, manage, unmanage
 from fleetrecover.lab import Lab, systemd
 from tests.e2e.conftest import Fleet
 from tests.e2e.outages import assert_whole, write_and_kill
 from tests.e2e.snapshots import saved
 from tests.e2e.tool import RESTLESS, Tool, leader_of, tree_hash
+from tests.harness.shapes import MAKES, manage, unmanage
 
 pytestmark = [
     pytest.mark.slow,

@@ -9,7 +9,6 @@ from typing import Any
 
 import pytest
 
-from benchmarks.fault_matrix import picture
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.local import inspect
@@ -23,6 +22,7 @@ from tests.e2e.conftest import Fleet
 from tests.e2e.outages import assert_whole, write_and_kill
 from tests.e2e.tool import Tool, leader_of, restart_policy, tree_hash
 from tests.fakes.local import Quiet
+from tests.harness.fault_matrix import picture
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 

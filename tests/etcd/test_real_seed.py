@@ -9,14 +9,14 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.reseed_histories import run_history
-from benchmarks.reseed_world import Count
 from fleetrecover.etcd import etcdctl
 from fleetrecover.etcd.seed import Seed
 from tests.conftest import SEED
 from tests.etcd import binaries
 from tests.etcd.cluster import Cluster, Node, written_under_load
 from tests.etcd.reseeding import read, seed_from
+from tests.harness.reseed_histories import run_history
+from tests.harness.reseed_world import Count
 
 EVERY = (*binaries.VERSIONS, *binaries.BUILT)
 EACH_TIME = (("3.5.16", True),)
@@ -83,7 +83,7 @@ HISTORIES = int(os.environ.get("FLEETRECOVER_HISTORIES", "2"))
 @pytest.mark.timeout(7200)
 @pytest.mark.parametrize("version", EVERY)
 def test_random_histories_lose_nothing_where_the_choice_is_complete(version: str) -> None:
-    """As `benchmarks/reseed_histories.py` makes them, which raises where anything but a write is wrong."""
+    """As `tests/harness/reseed_histories.py` makes them, which raises where anything but a write is wrong."""
     total = Count()
     for number in range(HISTORIES):
         dice = random.Random(f"{os.environ[SEED]} {version} {number}")

@@ -1,6 +1,6 @@
 """Seven other rules, each with a history in which it loses an acknowledged write and ours does not.
 
-Each was seen on real etcd (facts of the project; `benchmarks/histories.py` counts most of them again).
+Each was seen on real etcd (facts of the project; `tests/harness/histories.py` counts most of them again).
 """
 
 from __future__ import annotations

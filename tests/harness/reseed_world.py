@@ -6,7 +6,6 @@ import os
 import random
 import signal
 import subprocess
-import sys
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
@@ -14,10 +13,11 @@ from dataclasses import dataclass, field, fields
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
-from benchmarks import histories
-from benchmarks.histories import (
+from fleetrecover.etcd import etcdctl
+from fleetrecover.lab.rke import version_tuple
+from tests.etcd import binaries
+from tests.harness import histories
+from tests.harness.histories import (
     Member,
     Writers,
     api,
@@ -29,9 +29,6 @@ from benchmarks.histories import (
     start,
     wait_serving,
 )
-from fleetrecover.etcd import etcdctl
-from fleetrecover.lab.rke import version_tuple
-from tests.etcd import binaries
 
 CHANGES = ("add-voter", "add-learner", "promote", "remove")
 """Changes of membership that are asked for while nobody can decide them."""

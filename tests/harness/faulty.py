@@ -1,6 +1,6 @@
 """The program with one fault in it: the real command line, in a process of its own, over a transport that breaks things.
 
-`python -m benchmarks.faulty SPEC WORD…` runs `fleetrecover WORD…`. SPEC is a JSON file (see `Fault`): at one command of one
+`python -m tests.harness.faulty SPEC WORD…` runs `fleetrecover WORD…`. SPEC is a JSON file (see `Fault`): at one command of one
 step it kills this process with SIGKILL, or cuts a host's power or network, or restarts its dockerd: before the command,
 during it, or after it. Nothing of this is in the product: the transport is wrapped here.
 """
@@ -19,7 +19,6 @@ from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import IO, Any, TypeVar
 
-from benchmarks.shapes import SHAPES
 from fleetrecover import limits, remote
 from fleetrecover.apply import driver, lease, membership
 from fleetrecover.apply import driver as lane
@@ -31,6 +30,7 @@ from fleetrecover.lab import Lab
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.records.results import StepResult
 from fleetrecover.remote.connection import SshTransport
+from tests.harness.shapes import SHAPES
 
 SURVIVOR = "etcd1"
 
