@@ -1,11 +1,11 @@
 """The advice for a quota that current keys fill."""
 
 from fleetrecover.diagnosis.quota import KeyUsage, quota_advice
-from tests.survey.test_verify import seen
+from tests.diagnosis.builders import healthy_survey
 
 
 def advice(usage):
-    survey = seen(dict.fromkeys(("n1", "n2", "n3"), 41))
+    survey = healthy_survey()
     return quota_advice(survey, survey.nodes[0], 2 << 30, usage)
 
 

@@ -23,9 +23,10 @@ from tests.pictures import LANGUAGES, screen
 from tests.pictures.outage import record
 from tests.site.test_pages import WRITTEN, commands
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("page", ["lab.md", "lab.zh.md"])
 def test_the_documented_practice_commands_succeed(page: str, tmp_path: Path) -> None:
     """The path that `lab up` prints is put where the page has dots; the cluster's name is typed where it is asked for."""
@@ -94,6 +95,7 @@ def wording(text: str) -> str:
     return re.sub(r"sha256:[0-9a-f]+|(?<![0-9a-z])[0-9a-f]{4}(?![0-9a-z])|[\d,.\s]", "", lasting)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ending", LANGUAGES)
 def test_the_recorded_screens_are_current(fleet: Fleet, ending: str) -> None:
     lab, tool = fleet(3)
@@ -125,6 +127,7 @@ def said() -> set[str]:
     return {line for line in found if not line.startswith("COMMAND")}
 
 
+@pytest.mark.slow
 def test_every_documented_command_runs_on_a_real_cluster(fleet: Fleet, tmp_path: Path) -> None:
     """One cluster goes through setup, two lost disks, recoveries and undos, a dead host and snapshot restores."""
     lab, tool = fleet(3)
@@ -140,6 +143,9 @@ def test_every_documented_command_runs_on_a_real_cluster(fleet: Fleet, tmp_path:
 
     for line in ("hosts", "diagnose", "diagnose -v", "verify", "manual", "completion bash", "run-config etcd1"):
         typed(line)
+    trace = str(tmp_path / "trace.jsonl")
+    typed("diagnose --trace trace.jsonl", "diagnose", "--trace", trace)
+    typed("support --trace trace.jsonl", "support", "--trace", trace, "-o", str(tmp_path / "trace.tar.gz"))
     ansible = tmp_path / "inventory"
     ansible.mkdir()
     (ansible / "hosts").write_text("[etcd]\netcd1 ansible_host=192.0.2.11\n")
@@ -200,7 +206,7 @@ def test_every_documented_command_runs_on_a_real_cluster(fleet: Fleet, tmp_path:
     typed("recover", more=yes)
     typed("recover --yes prod", "recover", *yes)
     # 20 if the undone run's backup has more elections than the cluster: clean then asks for --accept-loss
-    assert tool.run("clean", "--finished", *yes).code in (0, 20)
+    typed("clean --finished", more=yes, codes=(0, 20))
 
     typed("snapshot restore before-upgrade --dry-run")
     lab.power_off("etcd3")

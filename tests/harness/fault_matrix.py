@@ -581,7 +581,7 @@ def table(rows: Sequence[dict[str, Any]]) -> str:
     lines = [
         "# The fault matrix",
         "",
-        "Made by `make fault-matrix` (tests/harness/fault_matrix.py): at one command of one step of `recover` something fails; it",
+        "Made by `make fault-matrix`: at one command of one step of `recover` something fails; it",
         "is mended, and the same command is run again, as from a bastion that knows only the inventory. A client writes all",
         "the while.",
         "*Converged*: `recover` ended with 0 within three reruns, and `verify` and a look for leftovers agree. *Lost*:",
