@@ -433,10 +433,10 @@ def as_closed(survey: Survey, run: str) -> Survey:
     return replace(survey, nodes=tuple(closed(node) for node in survey.nodes))
 
 
-def _exit_code_after(conclusion: Conclusion) -> int:
+def _exit_code_after(told: Conclusion) -> int:
     """Return the exit code of a recovery that passed its check, from the diagnosis of the final survey."""
-    serves = conclusion.verdict in (Verdict.HEALTHY, Verdict.DEGRADED)
-    return conclusion.exit_code if serves else StoppedPartWay.code
+    serves = told.verdict in (Verdict.HEALTHY, Verdict.DEGRADED)
+    return told.exit_code if serves else StoppedPartWay.code
 
 
 def _with_proof(closing: Stage, proof: Proof | None) -> Stage:
