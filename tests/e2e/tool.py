@@ -155,7 +155,8 @@ RUNS = {
 def state_of(lab: Lab, host: str) -> str:
     """All that a run could change on a host: containers or units, and files below the data's parent."""
     runtime = next(spec.runtime for spec in lab.state.hosts if spec.name == host)
-    return lab.shell(host, f"{RUNS[runtime]}; find /var/lib/etcd* -maxdepth 1 | sort")
+    # At each start, a crash-looping etcd creates and removes .touch to test its directory.
+    return lab.shell(host, f"{RUNS[runtime]}; find /var/lib/etcd* -maxdepth 1 ! -name .touch | sort")
 
 
 def restart_policy(lab: Lab, policy: str) -> None:
