@@ -40,12 +40,15 @@ class Workload:
         self.client, self.rng, self.leases, self.keys = damage.Client(cluster), random.Random(seed), [], 200
         self.database = cluster.nodes[0].data / "member/snap/db"
         self.physical = cluster.version < "3.5"  # 3.5 commits each deletion at once
+        self.granted_at = {}
         self.client.write(0, self.keys, "first")
         for _ in range(40):  # enough for pages of their own
             self.grant()
 
     def grant(self):
-        self.leases.append(self.client.ask("lease/grant", {"TTL": 100_000})["ID"])
+        lease = self.client.ask("lease/grant", {"TTL": 100_000})["ID"]
+        self.leases.append(lease)
+        self.granted_at[int(lease).to_bytes(8, "big")] = int(self.client.ask("maintenance/status", {})["raftIndex"])
 
     def write(self):
         rng, self.keys = self.rng, self.keys + 1
@@ -91,7 +94,7 @@ def between(before, after):
 
 
 def consecutive_commits(version, directory, count):
-    """Return `count` commits after a first one, and the WAL."""
+    """Return `count` commits after a first one, the WAL, and the index of each lease's grant."""
     with Cluster(version, directory, flags=FLAGS) as cluster:
         cluster.start_all()
         load, commits, last = Workload(cluster, version), [], None
@@ -106,7 +109,7 @@ def consecutive_commits(version, directory, count):
             commits += [Commit(content, end)] if made else []
             if len(commits) > count:
                 break
-    return commits[: count + 1], logged
+    return commits[: count + 1], logged, load.granted_at
 
 
 def state_of(content):
@@ -126,7 +129,7 @@ def state_of(content):
 )
 def test_no_database_that_lost_a_page_of_its_last_commit_passes_with_wrong_content(version, count, tmp_path):
     """`pytest -rP` shows how often each outcome occurred."""
-    commits, logged = consecutive_commits(version, tmp_path, count + 3)
+    commits, logged, granted_at = consecutive_commits(version, tmp_path, count + 3)
     true, outcomes, rng = [state_of(each.content) for each in commits], Counter(), random.Random(1)
     del commits[:3]  # a stale root page may lead to one of these, which is an older but true database
     files = LogFiles({SEGMENT: len(logged)}, {}, bytes, lambda _, offset, size: logged[offset : offset + size])
@@ -137,7 +140,9 @@ def test_no_database_that_lost_a_page_of_its_last_commit_passes_with_wrong_conte
 
     def is_true(content):
         state, leases = state_of(content)
-        return any(state == each and leases >= theirs for each, theirs in true)
+        # etcd 3.4 stores a grant without advancing the applied index, and replays it at the next start.
+        replayed = {lease for lease, index in granted_at.items() if index > state[0]}
+        return any(state == each and leases >= theirs - replayed for each, theirs in true)
 
     for number, (before, commit, following) in enumerate(
         zip(commits, commits[1:], [*commits[2:], commits[-1]], strict=False)
