@@ -338,11 +338,11 @@ class StaticPod:
         lab.shell(spec.name, f"rm -f {MANIFEST} {ALONE}; systemctl restart kubelet; pkill -KILL -x etcd || true")
 
     def clear(self, lab: HostAccess, spec: HostSpec) -> None:
-        """Remove all manifests, containers and their logs."""
+        """Remove all manifests and containers, with their logs and the kubelet's records of them."""
         lab.shell(
             spec.name,
             f"systemctl stop kubelet 2>/dev/null; rm -rf {ALONE} {pods.MANIFESTS}*; {self.emptied}"
-            f" rm -rf /var/log/pods/*; systemctl try-restart {self.engine}",
+            f" rm -rf /var/log/pods/* /var/lib/kubelet/pods/*/containers; systemctl try-restart {self.engine}",
         )
 
     def state(self, lab: HostAccess, name: str) -> str:
