@@ -134,6 +134,8 @@ def _rejection_finding(survey: Survey, member: NodeFacts, rejection: Rejection) 
     if host := hosts.get(rejection.address):
         if host.healthy or not host.up:  # a client on that host, or a fault that is over
             return None
+        if host.runs_with_old_ca:  # the cause has a finding of its own
+            return None
         return _REJECTED_HOST.on(host.name, member=member.name, error=rejection.error)
     strangers = _initial_peers(survey, member) - hosts.keys()
     if rejection.address:

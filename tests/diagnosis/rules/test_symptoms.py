@@ -6,7 +6,7 @@ import pytest
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.result import Verdict
-from fleetrecover.etcd.symptoms import FlushTimes, Symptoms, read_symptoms
+from fleetrecover.etcd.symptoms import FlushTimes, Rejection, Symptoms, read_symptoms
 from fleetrecover.planning.conclusion import conclude
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import finish
@@ -14,14 +14,18 @@ from tests.fakes.recovery import finish
 KEPT = "kept-data"  # the note about the backups of the run that made the cluster healthy
 
 
-def concluded(*, serves=True, **facts):
-    """The conclusion for a cluster of three whose last member has these facts."""
+def surveyed(*, serves=True, **facts):
+    """A cluster of three whose last member has these facts."""
     fleet = FakeFleet.broken(3)
     finish(fleet, RecoverOptions(keep_revision=True))
     survey = fleet.survey()
     *others, last = survey.nodes
     last = replace(last, status=replace(last.status, healthy=serves), **facts)
-    return conclude(replace(survey, nodes=(*others, last)), RecoverOptions())
+    return replace(survey, nodes=(*others, last))
+
+
+def concluded(**facts):
+    return conclude(surveyed(**facts), RecoverOptions())
 
 
 @pytest.mark.parametrize(
@@ -77,3 +81,13 @@ def test_only_a_peer_whose_handshakes_keep_failing_is_named(port, error, times, 
     found = concluded(symptoms=read_symptoms(f'@1000 {{"level":"warn",{fields}}}\n' * times, 1000 + age))
     assert any("the peer fd00::9," in each.message for each in found.diagnosis.findings) == is_named
     assert found.verdict is (Verdict.DEGRADED if is_named else Verdict.HEALTHY)
+
+
+@pytest.mark.parametrize(("old_ca", "code"), [(False, "peer-rejected"), (True, "certificate-not-loaded")])
+def test_a_rejected_member_is_reported_by_the_cause_if_that_is_known(old_ca, code):
+    survey = surveyed(serves=False, runs_with_old_ca=old_ca)
+    first, second, last = survey.nodes
+    rejection = Rejection(last.host.address, "remote error: tls: bad certificate", on_peer_port=True)
+    first = replace(first, symptoms=Symptoms(rejections=(rejection,)))
+    found = conclude(replace(survey, nodes=(first, second, last)), RecoverOptions()).diagnosis
+    assert {each.code for each in found.findings} & {"peer-rejected", "certificate-not-loaded"} == {code}
