@@ -14,7 +14,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 
 from fleetrecover.lab import control_plane, kubeadm, pki, pods, rke, systemd, workload
-from fleetrecover.lab.client import Client
+from fleetrecover.lab.client import Client, EtcdFailed
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import manual
 from tests.e2e.advice import types
@@ -273,6 +273,14 @@ def ending_at(end, pem, key):
     return signed.public_bytes(serialization.Encoding.PEM)
 
 
+def gateway_answers(lab):
+    """The lab's client uses etcd's HTTP gateway, whose gRPC client backs off for up to 2 minutes once it is rejected."""
+    try:
+        return lab.client().revision() > 0
+    except EtcdFailed:
+        return False
+
+
 def issue_by_kubeadm(lab, seconds):
     """Have kubeadm issue all certificates, and move their end to so many seconds from now. Return that time."""
     authority = pki.Authority("etcd-ca")
@@ -313,6 +321,7 @@ def test_expired_kubeadm_certificates_are_diagnosed(newcomer, seconds):
     assert "rke" not in screen.text.lower()
     assert "not ready" not in operator.follow(screen).text
     assert control_plane.client(lab.state).is_ready()
+    wait_until(lambda: gateway_answers(lab), "etcd's HTTP gateway", 180, 1)
     assert_served(lab, keys)
     workload.deploy(lab, "after")  # it gets its pods only from a controller manager with the new certificate
     assert workload.stored(lab, "deployments") == {"before", "after"}
