@@ -682,6 +682,13 @@ class OfferedTransport(paramiko.Transport):  # type: ignore[misc]
             self.offered = {key: list(value) for key, value in parsed.items() if isinstance(value, list)}
         return parsed
 
+    def _send_user_message(self, data: Any) -> None:
+        """Close the connection if a write finds it broken, as Paramiko does for a read. Its channels then report `closed`."""
+        try:
+            super()._send_user_message(data)
+        except EOFError:
+            self.close()
+
 
 class _Heard:
     """A socket or gateway channel that records when data last arrived."""

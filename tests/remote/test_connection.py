@@ -59,6 +59,7 @@ PARAMIKO_ONLY = {
     "test_a_frozen_server_is_detected_by_keepalive_before_the_command_times_out": "ServerAliveInterval: see test_openssh",
     "test_a_heartbeat_during_a_short_batch_opens_no_second_connection": "ssh(1) has all its sessions in one login",
     "test_paramikos_global_settings_are_unchanged": "of Paramiko's own",
+    "test_a_reset_that_a_write_meets_first_is_an_unknown_outcome": "Paramiko's socket",
     "test_nothing_secret_is_logged": "Paramiko's log",
 }
 
@@ -572,6 +573,27 @@ def cut_off(server: Sshd) -> None:
     server.cut()
     while server.sessions():
         pass
+
+
+@lab
+@pytest.mark.parametrize("while_reading", [False, True])
+def test_a_reset_that_a_write_meets_first_is_an_unknown_outcome(sshd, monkeypatch, while_reading):
+    """Paramiko's thread has not seen the reset yet. Reading writes too, to widen the window."""
+    failing = paramiko.common.cMSG_CHANNEL_WINDOW_ADJUST if while_reading else paramiko.common.cMSG_CHANNEL_DATA
+    send = paramiko.Packetizer.send_message
+
+    def reset(packetizer, message):
+        if message.asbytes().startswith(failing):
+            raise EOFError
+        send(packetizer, message)
+
+    fleet = sshd.fleet()
+    with transport(fleet) as carrier:
+        carrier.batch(fleet.hosts[0], [HELLO])
+        with monkeypatch.context() as patch, pytest.raises(OutcomeUnknown):
+            patch.setattr(paramiko.Packetizer, "send_message", reset)
+            carrier.batch(fleet.hosts[0], [Command("long", "head -c 7000000 /dev/zero; sleep 20")])
+        assert carrier.batch(fleet.hosts[0], [HELLO])[0].ok
 
 
 @lab
