@@ -234,4 +234,5 @@ def lose_two(lab: Lab) -> None:
     lab.kill_all_at_once(power=True)
     lab.power_on(*(host.name for host in lab.hosts))
     for name in ("etcd2", "etcd3"):
+        lab.shell(name, "docker stop --time=1 etcd")  # restarted empty, it can bootstrap again and be refilled by etcd1
         lab.wipe(name)
