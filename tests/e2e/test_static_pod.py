@@ -15,6 +15,7 @@ import yaml
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab import Lab
+from fleetrecover.lab.kinds import kind_of
 from fleetrecover.lab.kubelets import alone
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import runtime_of
@@ -60,6 +61,8 @@ def lose_two(lab: Lab) -> tuple[dict[str, str], str]:
     A kubelet that runs would start etcd on the empty directories: see the next test.
     """
     acknowledged, leader, _ = lose_two_at_rest(lab, "systemctl disable kubelet 2>/dev/null")
+    for spec in lab.state.hosts:  # the lab's unit counts as started before the engine answers
+        wait_until(lambda spec=spec: lab.exec(spec.name, kind_of(spec).asked).returncode == 0, "the engine", 120)
     return acknowledged, leader
 
 
