@@ -107,9 +107,9 @@ def _plan(plan: Plan) -> Iterator[str]:
 
 
 def values(stages: Sequence[Stage]) -> str:
-    """All that the steps are given (names, URLs, policies, definitions), as a few digits: another digit is another value."""
-    told = json.dumps(stages, sort_keys=True, default=_plain).replace(f'"{__version__}"', '""')
-    return hashlib.sha256(told.encode()).hexdigest()[:8]
+    """Hash the steps' arguments (names, URLs, policies, definitions), without fleetrecover's version."""
+    text = json.dumps(stages, sort_keys=True, default=_plain).replace(f"fleetrecover {__version__}", "fleetrecover")
+    return hashlib.sha256(text.encode()).hexdigest()[:8]
 
 
 def _plain(value: Any) -> Any:
