@@ -55,7 +55,7 @@ def test_a_host_that_came_up_during_a_background_attempt_is_reached(monkeypatch)
     timed_out.set()
 
 
-@pytest.mark.long
+@pytest.mark.lab
 @pytest.mark.parametrize("client", ["paramiko", "openssh"])
 @pytest.mark.parametrize("jump", [False, True])
 def test_four_surveys_wait_for_a_dead_host_once_and_it_is_reached_when_it_is_back(sshd, monkeypatch, client, jump):
