@@ -202,15 +202,13 @@ class Subset:
     def shows_a_reset(self, chosen: Node) -> bool:
         """Whether a disk shows that voters were expelled from the chosen one's cluster, and not as many have come in since."""
         now = members_of(chosen.disk.log)
-        expelled = {
-            entry.value
+        removals = (
+            (entry.value, members_of(node.disk.log[: index - 1]).voters)
             for node in self.disks
             for index, entry in enumerate(node.disk.log, 1)
-            if entry.kind == EXPEL
-            and index >= node.disk.first
-            and entry.value in members_of(node.disk.log[: index - 1]).voters & now.removed
-        }
-        return len(now.voters) <= len(expelled)
+            if entry.kind == EXPEL and index >= node.disk.first
+        )
+        return any(len(now.voters) < len(before) for member, before in removals if member in before & now.removed)
 
     def shows_a_stranger(self, chosen: Node) -> bool:
         """Whether a disk is of a member, or has voted for one, that no entry of the chosen one has added."""

@@ -55,6 +55,13 @@ def test_regression_histories_with_repeated_disk_loss_pass(seed: str) -> None:
     assert count.failures == []
 
 
+def test_a_loss_that_no_read_disk_shows_is_undetectable_once_a_cluster_has_regrown_from_two_resets() -> None:
+    count = Count()
+    history("1-74069", count)
+    assert count.failures == []
+    assert count.reset_shown >= 2
+
+
 @pytest.mark.parametrize("seed", ["20261225-10041", "20261225-18441", "20261225-81", "20261225-2113"])
 def test_regression_histories_with_hidden_resets_and_foreign_disks_pass(seed: str) -> None:
     """A reset that only another log shows, one of the first term; a stranger's disk, a vote for a stranger."""
