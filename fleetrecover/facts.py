@@ -345,6 +345,7 @@ class RunManifest:
     loss_start: int | None = None
     loss_end: int | None = None
     unverified: bool = field(default=False, kw_only=True)  # the survivor has a `database_doubt`
+    removed: tuple[str, ...] = field(default=(), kw_only=True)  # hosts whose etcd had logged its removal
 
     def chose(self, name: str) -> bool:
         """Return whether the host that stores this manifest is the survivor, even if it was since renamed to `name`."""
@@ -446,6 +447,8 @@ class AbsentDisk:
     is_link: bool = False
     at_boot: bool = field(default=True, kw_only=True)  # False for `noauto`, and for a mount unit that is not enabled
     written: int | None = field(default=None, kw_only=True)  # Unix time of the last write to etcd's files below it
+    bypassed: bool = field(default=False, kw_only=True)  # it comes at boot, but etcd last ran on those files
+    attached: bool | None = field(default=None, kw_only=True)  # whether the host has its device; None if unknown
 
 
 @dataclass(frozen=True)
@@ -484,7 +487,7 @@ class DataDir:
     foreign: str = ""  # `keep_root` if it is a link or another user's; it is then not read
     no_engine: str = ""  # why a non-root login cannot act as root through the container runtime
     absent: AbsentDisk | None = field(default=None, kw_only=True)  # the other fields then describe what lies below it
-    unused_mount: AbsentDisk | None = field(default=None, kw_only=True)  # absent too, but the member runs without it
+    unused_mount: AbsentDisk | None = field(default=None, kw_only=True)  # absent too, but optional or given up
 
     @property
     def can_reflink(self) -> bool:
@@ -712,6 +715,10 @@ class NodeFacts:
     supplied_files: tuple[str, ...] = field(default=(), kw_only=True)  # missing, but judged as if they were installed
     donor: str = field(default="", kw_only=True)  # the host that has the `supplied_files`; empty if `--like` has them
     lacks_image: bool = field(default=False, kw_only=True)  # read only for a static pod, and for a future service
+    missing_user: str = field(default="", kw_only=True)  # its service runs as this user, whom the host does not know
+    lost_peer_addresses: tuple[str, ...] = field(default=(), kw_only=True)  # advertised; it lacks and cannot reach them
+    cgroup_drivers: tuple[tuple[str, str], ...] = field(default=(), kw_only=True)  # (file, driver), if they differ
+    removed_by: str = field(default="", kw_only=True)  # the run in this workstation's journal that removed its member
     other_etcd: str = field(default="", kw_only=True)  # the path at which a future service finds another etcd version
     check: DataCheck | None = None
     pair: DataPair | None = None  # where it is set, `log` and `db` are those of the pair and not of the files in place

@@ -70,6 +70,7 @@ class Symptoms:
     is_slow: bool = False
     warnings: tuple[str, ...] = ()
     rejections: tuple[Rejection, ...] = field(default=(), kw_only=True)
+    removed: bool = field(default=False, kw_only=True)  # it was told that it is no member, and has not served since
 
 
 def read_symptoms(log: str, now: float, utc_offset: int = 0, *, running: bool = True) -> Symptoms:

@@ -303,6 +303,13 @@ def test_a_survey_of_the_seventh_format_has_unused_mounts_and_the_source_of_cert
     assert second.donor == first.name
 
 
+def test_a_survey_of_the_eighth_format_has_bypassed_disks_and_removed_members() -> None:
+    saved = offline.read(Path(__file__).parent / "saved/survey-format-8.json")
+    first, second, *_ = saved.survey.nodes
+    assert (saved.version, first.symptoms.removed, first.missing_user) == (8, True, "etcd")
+    assert (second.data.absent.bypassed, second.lost_peer_addresses) == (True, ("198.18.0.9",))
+
+
 def test_a_survey_of_the_fourth_format_says_why_etcd_exited() -> None:
     saved = offline.read(Path(__file__).parent / "saved/survey-format-4.json")
     first = saved.survey.nodes[0]
