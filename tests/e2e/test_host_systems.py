@@ -110,7 +110,7 @@ def test_every_key_comes_back_and_belongs_to_etcds_user(newcomer, imitate, tmp_p
             lab.shell("etcd3", f"docker stop etcd; rm -rf {DATA} 2>/dev/null || true")
             restored(tool, lab, snapshot)
         else:
-            assert tool.recover(lab.name, "--method", method, restless=True).code == 0
+            assert tool.recover(lab.name, "--method", method).code == 0
         assert_whole(lab, tool, written)
         assert original_containers(lab) == before
         for host in lab.hosts:

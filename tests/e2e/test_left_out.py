@@ -58,7 +58,7 @@ def test_a_host_with_anothers_certificate_is_left_out_until_it_has_its_own(fleet
     )
     lose_data(lab, "etcd2", "etcd3")
     lab.shell("etcd1", "docker stop etcd")
-    ran = tool.obey(*words, times=1)
+    ran = tool.run(*words)
     assert_serves_without(lab, ran, written, ["etcd3"], f"not for {lab.host('etcd3').address}")
     lab.shell("etcd3", f"cp -a /opt/rke/ssl/. {SSL}/")
     assert tool.recover(lab.name).code == 0
@@ -101,7 +101,7 @@ def test_etcdctl_is_found_beside_etcd_and_a_host_without_any_is_left_out(newcome
     for name in ("etcd2", "etcd3"):
         lab.shell(name, f"systemctl stop etcd; rm -rf {DATA}/member")
     lab.shell("etcd3", "mv /opt/kube/bin/etcdctl /root/")
-    assert_serves_without(lab, tool.obey("recover", "--yes", lab.name, times=1), written, ["etcd3"], "has no etcdctl")
+    assert_serves_without(lab, tool.run("recover", "--yes", lab.name), written, ["etcd3"], "has no etcdctl")
     lab.shell("etcd3", "mv /root/etcdctl /opt/kube/bin/")
     assert tool.recover(lab.name).code == 0
     assert_whole(lab, tool, written)
@@ -118,7 +118,7 @@ def test_a_server_recovers_alone_after_rke2_was_uninstalled_on_the_others(newcom
             f"rm -rf /etc/systemd/system/rke2-server* /usr/local/bin/rke2 /usr/local/bin/etcd* /etc/rancher {DATA}\n"
             "systemctl daemon-reload",
         )
-    ran = Tool(lab.inventory, tmp_path / "state").obey("recover", "--yes", lab.name, times=1)
+    ran = Tool(lab.inventory, tmp_path / "state").run("recover", "--yes", lab.name)
     assert_serves_without(lab, ran, written, ["etcd2", "etcd3"], "has to be installed")
 
 

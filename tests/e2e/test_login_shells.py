@@ -101,7 +101,7 @@ def test_recovery_works_with_a_different_login_shell_on_each_host(fleet: Fleet, 
 
     acknowledged, _, lost = lose_disks(lab)
     # every conversation with one of them begins two seconds late
-    done = tool.recover(lab.name, restless=True, timeout=900).document
+    done = tool.recover(lab.name, timeout=900).document
     assert (done["outcome"], len(done["members"])) == ("recovered", 5)
     assert done["survivor"]["name"] not in lost
     assert_whole(lab, tool, acknowledged)

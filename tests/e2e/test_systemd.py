@@ -131,7 +131,7 @@ def test_repeating_recover_finishes_an_interrupted_run(fleet: Fleet, step: str, 
     code, said = matrix.run(lab, fault, "recover", "--method", "reset", "--yes", lab.name)
     assert code != 0, said
     lab.power_on(node)
-    assert tool.recover(lab.name, restless=True).document["outcome"] == "recovered"
+    assert tool.recover(lab.name).document["outcome"] == "recovered"
     assert definitions(lab) == before
     assert_whole(lab, tool, acknowledged)
 

@@ -11,7 +11,7 @@ from fleetrecover.lab import Lab, systemd
 from tests.e2e.conftest import Fleet
 from tests.e2e.outages import assert_whole, write_and_kill
 from tests.e2e.snapshots import saved
-from tests.e2e.tool import RESTLESS, Tool, leader_of, tree_hash
+from tests.e2e.tool import Tool, leader_of, tree_hash
 from tests.harness.shapes import MAKES, manage, unmanage
 
 pytestmark = [
@@ -94,7 +94,7 @@ def test_a_recovery_ends_healthy_with_the_units_released(
     whole = dict.fromkeys(HOSTS, f"active /etcd {policy} running")
     assert states(lab) == whole
     acknowledged, leader, _ = lose(lab)
-    done = tool.recover(lab.name, restless=True).document
+    done = tool.recover(lab.name).document
     assert (done["outcome"], done["survivor"]["name"], len(done["members"])) == ("recovered", leader, 3)
     assert states(lab) == whole
     assert_whole(lab, tool, acknowledged)
@@ -112,10 +112,7 @@ def interrupt(lab: Lab, tool: Tool, when: str) -> None:
     for _ in range(900):
         if all(lab.exec(name, ["sh", "-c", when]).returncode == 0 for name in HOSTS):
             break
-        if process.poll() is not None:
-            out, err = process.communicate()
-            assert "run the same command again" in err, out + err
-            process = tool.start("recover", "--json", "--yes", lab.name)
+        assert process.poll() is None, process.communicate()
         time.sleep(0.1)
     process.kill()
     process.wait()
@@ -135,7 +132,7 @@ def test_a_power_cut_in_the_middle_starts_no_unit(fleet: Fleet, managed: list[La
         started = lab.exec(name, ["systemctl", "start", "etcd.service"])
         assert (started.returncode, b"Assertion failed" in started.stderr) == (1, True), started.stderr
         assert lab.exec(name, ["test", "-e", DROP_IN]).returncode == 0
-    done = tool.recover(lab.name, restless=True).document
+    done = tool.recover(lab.name).document
     assert (done["outcome"], done["survivor"]["name"]) == ("recovered", leader)
     assert states(lab) == dict.fromkeys(HOSTS, "active /etcd on-failure running")
     assert_whole(lab, tool, acknowledged)
@@ -149,7 +146,7 @@ def test_a_restore_holds_and_then_releases_the_units(fleet: Fleet, managed: list
     written = lab.client().fill("/before/", 50)
     saved(tool, "one")
     lose(lab)
-    done = tool.obey("snapshot", "restore", "one", "--yes", lab.name, "--json", times=RESTLESS)
+    done = tool.run("snapshot", "restore", "one", "--yes", lab.name, "--json")
     assert done.code == 0, done.err
     assert done.document["outcome"] == "restored"
     assert states(lab) == dict.fromkeys(HOSTS, "active /etcd on-failure running")
@@ -171,7 +168,7 @@ def test_undo_restores_the_data_and_releases_the_units(fleet: Fleet, managed: li
     for name in others:
         lab.wipe(name)
     before = tree_hash(lab, leader, "/var/lib/etcd/member")
-    done = tool.recover(lab.name, restless=True).document
+    done = tool.recover(lab.name).document
     assert done["outcome"] == "recovered"
     # a unit that was stopped is given back stopped, its etcd running: the container has its own restart policy
     assert states(lab) == dict.fromkeys(HOSTS, "inactive /etcd on-failure running")

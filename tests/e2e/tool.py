@@ -92,29 +92,13 @@ class Tool:
         STARTED.append(process)
         return process
 
-    def obey(self, *words: str, times: int, timeout: float = 300) -> Ran:
-        """Run it, and so many times again where it says so."""
-        ran = self.run(*words, timeout=timeout)
-        for _ in range(times):
-            if ran.code not in (20, 21) or "run the same command again" not in ran.err:
-                break
-            ran = self.run(*words, timeout=timeout)
-        return ran
-
-    def recover(self, cluster: str, *more: str, restless: bool = False, timeout: float = 300) -> Ran:
-        """`recover --json`, confirmed; the run must be good. One that leaves hosts out ends with 10, and names them.
-
-        Where logs still grow it may see another survivor at its second look: it moves nothing then, says to type the same
-        again, and is obeyed, once; on a `restless` fleet, whose units make containers anew all the time, more often.
-        """
-        times = RESTLESS if restless else 1
-        ran = self.obey("recover", "--json", "--yes", cluster, *more, times=times, timeout=timeout)
+    def recover(self, cluster: str, *more: str, timeout: float = 300) -> Ran:
+        """`recover --json`, confirmed; its first run must be good. One that leaves hosts out ends with 10, and names them."""
+        ran = self.run("recover", "--json", "--yes", cluster, *more, timeout=timeout)
         assert ran.code in (0, 10), f"exit code {ran.code}\n{ran.err}\n{ran.out}"
         assert (ran.code == 10) is bool(ran.document.get("missing")), f"exit code {ran.code}\n{ran.err}\n{ran.out}"
         return ran
 
-
-RESTLESS = 8
 
 MEMBER_HASH = "cd {0} && find . -type f | LC_ALL=C sort | xargs sha256sum | sha256sum | cut -d' ' -f1"
 

@@ -5,7 +5,7 @@
 
 Each cell: a fresh cluster of three is written to and loses its quorum (power cut of all, one disk corrupt, one wiped), `recover`
 is run, and at one command of one step the controller is killed, or a host loses power, network or dockerd. The host is
-mended and the same command is run again until it ends well. A client goes on writing all the while. Then every
+mended and the same command is run once more. A client goes on writing all the while. Then every
 acknowledged write is looked for on every member, the survivor's kept data is compared with what it was, and nothing of
 ours may be left running. Every cell is a line in benchmarks/results/fault-matrix.jsonl; the table is fault-matrix.md there.
 
@@ -52,7 +52,6 @@ CORRUPT, WIPED = "etcd2", "etcd3"
 HOSTS = (SURVIVOR, CORRUPT, WIPED)
 SNAPSHOT, LATER = "snap", "/later/"
 ALL = "all"
-RERUNS = 3
 WANTED = 150
 
 
@@ -344,16 +343,11 @@ def try_cell(lab: Lab, cell: Cell) -> Finding | None:
             mend(lab, name, cell.shape)
         healed = Fault(lab.name, elsewhere=cell.elsewhere, hash_file=str(before), shape=cell.shape)
         if code != 0:
-            for _ in range(RERUNS):
-                code, said = run(lab, healed, *job.words, "--yes", lab.name)
-                codes.append(code)
-                if cell.job == "restore" and code == 20 and all_finished(lab):
-                    code = (
-                        0  # it was killed right after its very end; another restore of a cluster that serves is refused
-                    )
-                if code == 0:
-                    break
-                print(f"     a rerun ended with {code}: {said[-700:]}", flush=True)
+            # The fault has stopped the first run. One more must finish it.
+            code, said = run(lab, healed, *job.words, "--yes", lab.name)
+            codes.append(code)
+            if cell.job == "restore" and code == 20 and all_finished(lab):
+                code = 0  # it was killed right after its very end; another restore of a cluster that serves is refused
         hashed = before.read_text() if before.exists() else ""
     acknowledged |= trickle.acknowledged
     lost = count_lost(lab, acknowledged) if code == 0 else 0
@@ -397,11 +391,8 @@ def try_undo(lab: Lab, cell: Cell) -> Finding:
     found = sorted({path.name for host in lab.hosts for path in runs_on(lab, host.name)})
     if not found:
         return Finding(tuple(codes), False, 0, 0, False, (), 0.0, f"no run was begun: {said}")
-    for _ in range(RERUNS):
-        code, said = run(lab, Fault(lab.name), "undo", found[0], "--yes", lab.name)
-        codes.append(code)
-        if code == 0:
-            break
+    code, said = run(lab, Fault(lab.name), "undo", found[0], "--yes", lab.name)
+    codes.append(code)
     after = {name: picture(lab, name) for name in HOSTS}
     differ = tuple(f"{name}: was {before[name]}, is {after[name]}" for name in HOSTS if before[name] != after[name])
     seconds = round(time.monotonic() - begun, 1)
@@ -512,7 +503,8 @@ def run_cells(
                 try:
                     finding = try_undo(lab, cell) if cell.then == "undo" else try_cell(lab, cell)
                     break
-                except (FleetRecoverError, EtcdFailed, subprocess.SubprocessError) as error:
+                except (FleetRecoverError, EtcdFailed) as error:
+                    print(f"     the lab failed, and the cell starts again: {error}", flush=True)
                     finding = Finding((), False, 0, 0, False, (), 0.0, f"{type(error).__name__}: {error}")
             if finding is None:
                 print(f"void {cell.key}: the run did not come by there", flush=True)
