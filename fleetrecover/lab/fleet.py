@@ -182,11 +182,15 @@ class Lab(Breakable):
             pair = authority.issue(spec.certificate, [spec.address, "127.0.0.1"], names)
             certificates[f"{spec.certificate}.pem"] = pair.certificate
             certificates[f"{spec.certificate}-key.pem"] = pair.key
-        client = authority.issue("kube-apiserver", [], [])
         folder = path / "pki"
         folder.mkdir()
-        for name, body in {**certificates, "client.pem": client.certificate, "client-key.pem": client.key}.items():
+        for name, body in certificates.items():
             host.write_private(folder / name, body)
+        # With authentication enabled, etcd's HTTP gateway refuses a certificate that has a common name.
+        for name, common_name in (("client", "kube-apiserver"), ("anonymous", "")):
+            pair = authority.issue(common_name, [], [], organization="" if common_name else "lab")
+            host.write_private(folder / f"{name}.pem", pair.certificate)
+            host.write_private(folder / f"{name}-key.pem", pair.key)
         login = pki.ssh_key()
         host_keys = {spec.name: pki.ssh_key() for spec in state.hosts}
         host.write_private(path / "id_ed25519", login.private)

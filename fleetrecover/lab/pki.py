@@ -98,7 +98,8 @@ def ssh_key() -> SshKey:
 
 def _name(common: str, organization: str = "") -> x509.Name:
     group = [x509.NameAttribute(NameOID.ORGANIZATION_NAME, organization)] if organization else []
-    return x509.Name([*group, x509.NameAttribute(NameOID.COMMON_NAME, common)])
+    own = [x509.NameAttribute(NameOID.COMMON_NAME, common)] if common else []
+    return x509.Name([*group, *own])
 
 
 def _builder(

@@ -111,7 +111,7 @@ def flags(spec: HostSpec, hosts: Sequence[HostSpec], version: str, election: int
     more = {"initial-cluster-state": "existing"} if len(before) > 1 else {}
     new = version_tuple(version) >= (3, 6)
     checks = {"feature-gates": "InitialCorruptCheck=true"} if new else {"experimental-initial-corrupt-check": "true"}
-    return {
+    given = {
         "advertise-client-urls": f"https://{spec.address}:2379",
         "cert-file": f"{PKI}/server.crt",
         "client-cert-auth": "true",
@@ -134,6 +134,9 @@ def flags(spec: HostSpec, hosts: Sequence[HostSpec], version: str, election: int
         "snapshot-count": "10000",
         "trusted-ca-file": f"{PKI}/ca.crt",
     }
+    if version_tuple(version) < (3, 3):  # which introduced these flags
+        del given["listen-metrics-urls"], given["experimental-initial-corrupt-check"]
+    return given
 
 
 def manifest(spec: HostSpec, hosts: Sequence[HostSpec], version: str, election: int) -> str:
@@ -150,6 +153,8 @@ def manifest(spec: HostSpec, hosts: Sequence[HostSpec], version: str, election: 
         "resources": {"requests": {"cpu": "100m", "memory": "100Mi"}},
         "volumeMounts": [{"mountPath": path, "name": name} for name, path in volumes.items()],
     }
+    if "listen-metrics-urls" not in given:
+        del container["livenessProbe"]
     advertised = {"kubeadm.kubernetes.io/etcd.advertise-client-urls": given["advertise-client-urls"]}
     pod = {
         "apiVersion": "v1",
