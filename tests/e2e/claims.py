@@ -1,0 +1,144 @@
+"""The witness's rules: what a screen claims, held against what a client has seen. They are pure, and read the screen as text."""
+
+from __future__ import annotations
+
+import gzip
+import re
+from base64 import b64encode
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+
+ELECTION_TIMEOUTS = 4
+"""An election begins within two timeouts, and a split vote repeats it."""
+_WORDS_FOR_A_FALL = r"revision goes (?:back )?down|revision may be lower|not raised: it may fall"
+_HOSTS = r"etcd\d(?:, etcd\d)*"
+
+
+@dataclass(frozen=True)
+class Write:
+    """An acknowledged write. `fell`: a client had seen its revision before it was sent."""
+
+    key: str
+    host: str
+    revision: int
+    at: float
+    fell: bool = False
+
+
+@dataclass(frozen=True)
+class Before:
+    """The start of a command. `writes` were acknowledged by then, and `keys` are those that the cluster should have."""
+
+    words: tuple[str, ...]
+    at: float
+    writes: int
+    keys: set[str]
+
+
+@dataclass(frozen=True, kw_only=True)
+class After:
+    """The end of a command."""
+
+    code: int
+    screen: str  # on one line
+    at: float
+    election: float  # the timeout, in seconds
+    writes: Sequence[Write]  # all up to the end
+    later_writes: Sequence[Write]  # those with which the members were tried
+    members: Mapping[str, set[str]]  # those that commit a write, with their keys
+    nowhere: set[str]  # the keys that neither the cluster nor a disk has
+    leaks: Sequence[str]
+
+    @property
+    def is_done(self) -> bool:
+        return self.code in (0, 10)
+
+    def says(self, pattern: str) -> re.Match[str] | None:
+        return re.search(pattern, self.screen)
+
+
+def broken(before: Before, after: After) -> list[str]:
+    """Return a line for each rule that a command has broken."""
+    rules = (_no_loss, _no_silent_fall, _every_key_is_kept, _no_downtime, _members_counted, _done_as_confirmed)
+    found = [line for rule in rules for line in rule(before, after)]
+    return found + [f"a secret is in {place}" for place in after.leaks]
+
+
+def _no_loss(before: Before, after: After) -> Iterator[str]:
+    if claim := after.says(r"Data loss: none|provably complete"):
+        owed = before.keys | {write.key for write in after.writes[before.writes :]}
+        for host, keys in after.members.items():
+            if lost := owed - keys:
+                yield f'"{claim[0]}", but {host} lacks {_some(lost)}'
+
+
+def _no_silent_fall(before: Before, after: After) -> Iterator[str]:
+    fallen = [write for write in (*after.writes[before.writes :], *after.later_writes) if write.fell]
+    if fallen and not after.says(_WORDS_FOR_A_FALL):
+        yield f"the revision fell to {fallen[0].revision} on {fallen[0].host} without a word"
+
+
+def _every_key_is_kept(before: Before, after: After) -> Iterator[str]:
+    if after.nowhere and not any(word.startswith("--accept-loss") for word in before.words):
+        yield f"neither the cluster nor a disk has {_some(after.nowhere)}"
+
+
+def _no_downtime(before: Before, after: After) -> Iterator[str]:
+    if after.says(r"Downtime: none(?! added)"):
+        moments = [before.at, *(write.at for write in after.writes[before.writes :] if write.at < after.at), after.at]
+        stall = max(later - earlier for earlier, later in pairwise(moments))
+        if stall > ELECTION_TIMEOUTS * after.election:
+            yield f'"Downtime: none", but no write was acknowledged for {stall:.0f} s'
+
+
+def _members_counted(_: Before, after: After) -> Iterator[str]:
+    counts = r"(\d+|No) members? takes? writes|(\d+) of \d+ members healthy"
+    claims = list(re.finditer(counts, after.screen))
+    if claims:  # an earlier count is of a moment that has passed
+        said = claims[-1][1] or claims[-1][2]
+        if (0 if said == "No" else int(said)) != len(after.members):
+            yield f'"{claims[-1][0]}", but those that commit one are {sorted(after.members)}'
+
+
+def _done_as_confirmed(before: Before, after: After) -> Iterator[str]:
+    """Check the lines above the prompt. A run that ends with an error, or says what it did instead, promises nothing."""
+    if not after.is_done or not after.says(r"Downtime:"):
+        return
+    earlier = after.writes[: before.writes]
+    last = earlier[-1].revision if earlier else 0
+    now = max((write.revision for write in after.later_writes), default=0)
+    if (raised := after.says(r"Revision: raised by ([\d,]+\d)")) and not after.says(r"revision (?:is|was) not raised"):
+        bump = int(raised[1].replace(",", ""))
+        if now < max(bump, last):
+            yield f'"{raised[0]}", but the revision is {now}'
+    if after.says(r"Revision: unchanged") and now - last > 1_000_000:
+        yield f'"Revision: unchanged", but it rose from {last} to {now}'
+    goal = after.says(rf"Plan \w+: (?:reseed|reset|make) {_HOSTS}(?:, then add {_HOSTS})?")
+    if goal and after.code == 0 and (absent := set(re.findall(r"etcd\d", goal[0])) - after.members.keys()):
+        yield f'"{goal[0]}", but {sorted(absent)} commit no write'
+    if restored := after.says(r"Data loss: all writes after revision (\d+)"):
+        wanted = {write.key for write in earlier if write.revision <= int(restored[1])} & before.keys
+        for host, keys in after.members.items():
+            if differing := wanted ^ (keys & before.keys):
+                yield f'"{restored[0]}", but {host} differs from that revision in {_some(differing)}'
+
+
+def leaks(texts: Mapping[str, bytes], secrets: Sequence[str]) -> list[str]:
+    """Return the names of the texts that have a secret: plain, in hexadecimal or in base64, and also inside gzip."""
+    spellings = [spelling for secret in secrets for spelling in _spellings(secret.encode())]
+    found = []
+    for name, text in texts.items():
+        plain = gzip.decompress(text) if name.endswith(".gz") else text
+        if any(spelling in plain for spelling in spellings):
+            found.append(name)
+    return found
+
+
+def _spellings(secret: bytes) -> list[bytes]:
+    # In base64 it depends on the secret's offset. The characters at both ends also depend on its neighbours.
+    return [secret, secret.hex().encode(), *(b64encode(bytes(offset) + secret)[4:-4] for offset in range(3))]
+
+
+def _some(keys: set[str]) -> str:
+    return f"{len(keys)} acknowledged keys, such as {min(keys)}"
