@@ -1,0 +1,127 @@
+"""One life of a cluster for each row, under the witness. No command is typed twice in one state."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from itertools import count
+
+import pytest
+
+from tests.combinations import rows
+from tests.combinations.site import Site, break_cluster, built, objects
+from tests.e2e.conftest import labs  # noqa: F401 - the fixture removes what a killed run has left
+from tests.e2e.tool import Ran
+from tests.e2e.witness import span
+from tests.terminal import commands_in
+
+pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.usefixtures("labs")]
+
+
+@pytest.mark.parametrize("row", rows.ROWS, ids=lambda row: "-".join(map(str, row)))
+def test_a_life(row, tmp_path):
+    with built(row, tmp_path) as site:
+        life = Life(site)
+        life.outage()
+        life.back_to_full_size()
+        life.deletion()
+        life.restore_and_undo()
+        life.clean()
+        life.reboot()
+        life.support()
+
+
+class Life:
+    def __init__(self, site: Site) -> None:
+        self.site, self.row, self.lab, self.witness = site, site.row, site.lab, site.witness
+        self.desk = site.tool.inventory.parent
+        self._numbers = count()
+
+    def type(self, line: str, *codes: int) -> Ran:
+        """Type a command, confirmed and traced. It must end with one of these codes."""
+        words = shlex.split(line.removeprefix("fleetrecover "))
+        if words[0] in ("recover", "undelete", "undo", "clean") or words[:2] == ["snapshot", "restore"]:
+            words += ["--yes", self.lab.name]
+        file = self.desk / str(next(self._numbers))
+        ran = self.witness.run(self.site.tool, *words, "--trace", f"{file}.trace", "--log", f"{file}.log")
+        assert ran.code in codes
+        return ran
+
+    def assert_full_size(self) -> None:
+        self.witness.wait_for_members(*self.site.hosts)
+        self.type("verify", 0)
+
+    def outage(self) -> None:
+        self.witness.wait_for_members(*self.site.hosts)
+        on_every_disk = {write.key for write in self.witness.writes[: -2 * self.row.members]}
+        break_cluster(self.site)
+        if self.row.outage == rows.MACHINES_OFF:
+            self.recovered = self.type(f"recover --dead {','.join(self.site.lost)}", 10)
+        else:
+            self.recovered = self.type("recover", 0)
+        if self.row.outage != rows.CONTAINERS_REMOVED:
+            assert re.search(r"Plan \w+: (reset)?", self.recovered.err)[1] == {rows.LARGE: "reset"}.get(self.row.data)
+        members = self.witness.members()
+        assert list(members) == (self.site.kept if self.row.outage == rows.MACHINES_OFF else self.site.hosts)
+        assert all(keys >= on_every_disk for keys in members.values())
+
+    def back_to_full_size(self) -> None:
+        """Follow the steps of the last screen. A host that returns with writes of its own needs a choice first."""
+        screen = " ".join((self.recovered.err + self.recovered.out).split())
+        steps = re.findall(r"bring back (?:only )?([\w, ]+?) \(.*?(fleetrecover recover[^`]*)`", screen)
+        assert bool(steps) is (self.row.outage == rows.MACHINES_OFF)
+        for hosts, line in steps:
+            self.lab.power_on(*hosts.split(", "))
+            ran = self.type(line, 0, 10, 12, 20)
+            if ran.code in (12, 20):
+                kept = f"--survivor ({'|'.join(self.witness.members())})"
+                keep = next(each for each in commands_in(ran.err) if re.search(kept, each))
+                self.type(keep, 0, 10)
+        self.assert_full_size()
+
+    def deletion(self) -> None:
+        self.type("snapshot save nightly", 0)
+        with self.witness.connect("etcd1") as etcd:
+            for key in reversed(objects("shop")):
+                etcd.ask("kv/deleterange", **span(key))
+        if self.row.etcd.startswith("3.2"):
+            assert "3.4" in self.type("undelete --namespace shop", 20).err
+            return
+        self.type("undelete --namespace shop", 0)
+        assert self.objects() == objects("shop")
+
+    def objects(self) -> dict[str, str]:
+        with self.witness.connect("etcd1") as etcd:
+            return etcd.read("/registry/")
+
+    def restore_and_undo(self) -> None:
+        before, acknowledged = self.objects(), self.witness.acknowledged - self.witness.outside
+        self.type("snapshot restore nightly --replace-living", 0)
+        assert self.objects() == objects("shop")
+        self.witness.wait_for_writes()
+        self.type("undo --last", 0)
+        self.witness.wait_for_members(*self.site.hosts)
+        assert self.objects() == before
+        assert all(keys >= acknowledged for keys in self.witness.members().values())
+
+    def clean(self) -> None:
+        """The restored cluster took writes, so a backup has keys of its own."""
+        ran, typed = self.type("clean --finished", 20), set()
+        while ran.code == 20:
+            line = next(each for each in commands_in(ran.err) if "--accept-loss" in each)
+            assert line not in typed
+            typed.add(line)
+            ran = self.type(line, 0, 20)
+        assert [path for host in self.lab.hosts for path in host.path("/var/lib").glob("etcd*/**/original")] == []
+
+    def reboot(self) -> None:
+        acknowledged = self.witness.acknowledged - self.witness.outside
+        self.lab.power_off(*self.site.hosts)
+        self.lab.power_on(*self.site.hosts)
+        self.assert_full_size()
+        assert all(keys >= acknowledged for keys in self.witness.members().values())
+
+    def support(self) -> None:
+        run = re.search(r"Plan (\w+):", self.recovered.err)[1]
+        self.type(f"support {run} -o {self.desk}/support.tar.gz", 0)
+        self.type(f"report {run} --html {self.desk}/report.html", 0)
