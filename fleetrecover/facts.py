@@ -359,6 +359,10 @@ class KeptData:
     `revision` is read from the database, `index` and `commit` from the WAL. `written` is the index of the last client
     write, and `term` is that write's term, or else the log's last term. `differs` is the first of its latest revisions
     at which the live cluster has a different write. A value that cannot be read is None, and `problem` says why.
+
+    `applied` is the database's consistent index. `unmatched` counts keys that it wrote after the last write that it shares
+    with the live cluster, and that the cluster lacks or has with another value; None if the keys could not be compared.
+    `contradicted`: the cluster has not merely overwritten or deleted one of them since, but never had it.
     """
 
     part: str
@@ -372,6 +376,9 @@ class KeptData:
     written: int | None = None
     term: int | None = None
     differs: int | None = None
+    applied: int | None = field(default=None, kw_only=True)
+    unmatched: int | None = field(default=0, kw_only=True)
+    contradicted: bool = field(default=False, kw_only=True)
 
     @property
     def known(self) -> bool:
