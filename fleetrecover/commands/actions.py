@@ -318,8 +318,8 @@ def write_proof(paths: RunPaths, proof: Mapping[str, object]) -> Action:
 def adopt(paths: RunPaths, data: str, part: str = "reset") -> Action:
     """Move the verified copy into etcd's data directory. A separate WAL is installed first."""
     source, member = posixpath.join(paths.at(part), "member"), posixpath.join(data, "member")
-    # If the WAL directory is inside the data directory, the container runtime has created a mount point in the part.
-    empty = f"rm -rf -- {quote(paths.at(part))}" if paths.wal else f"rmdir {quote(paths.at(part))}"
+    # The isolated boot can leave a throwaway certificate in the part, and a mount point for a separate WAL directory.
+    empty = f"rm -rf -- {quote(paths.at(part))}"
     move = f"mv {quote(source)} {quote(member)}"
     copy_wal = [f"cp -a {quote(source)}/wal {quote(paths.wal)}"] if paths.wal else []
     action = Action.of(

@@ -55,10 +55,7 @@ class LoginTransport:
     def batch(self, host: Host, commands: Sequence[Command]) -> list[Result]:
         """See Transport. Also raises InputError if etcd rejects the password, which no retry can fix."""
         results = self._inner.batch(host, [self._with_login(command) for command in commands])
-        return [
-            self._cleaned(host, command, result) if f"${LOGIN}" in command.script else result
-            for command, result in zip(commands, results, strict=True)
-        ]
+        return [self._cleaned(host, command, result) for command, result in zip(commands, results, strict=True)]
 
     def _with_login(self, command: Command) -> Command:
         if f"${LOGIN}" not in command.script:
@@ -66,6 +63,8 @@ class LoginTransport:
         return replace(command, script=f"{LOGIN}={quote(self._login)}\n{command.script}", shown=command.display)
 
     def _cleaned(self, host: Host, command: Command, result: Result) -> Result:
+        if f"${LOGIN}" not in command.script:
+            return result
         if WRONG_PASSWORD in result.error_text:
             raise InputError(
                 _("{host}: etcd rejected the password of user {user}", host=host.name, user=self._user), hint=_SOURCES
@@ -77,13 +76,13 @@ class LoginTransport:
         self, host: Host, command: Command, source: IO[bytes], progress: Callable[[int], None] | None = None
     ) -> Result:
         """See Transport."""
-        return self._inner.upload(host, command, source, progress)
+        return self._cleaned(host, command, self._inner.upload(host, self._with_login(command), source, progress))
 
     def download(
         self, host: Host, command: Command, sink: IO[bytes], progress: Callable[[int], None] | None = None
     ) -> Result:
         """See Transport."""
-        return self._inner.download(host, command, sink, progress)
+        return self._cleaned(host, command, self._inner.download(host, self._with_login(command), sink, progress))
 
     def relay(
         self,
@@ -94,7 +93,8 @@ class LoginTransport:
         progress: Callable[[int], None] | None = None,
     ) -> tuple[Result, Result]:
         """See Transport."""
-        return self._inner.relay(source, read, destination, write, progress)
+        sent, taken = self._inner.relay(source, self._with_login(read), destination, self._with_login(write), progress)
+        return self._cleaned(source, read, sent), self._cleaned(destination, write, taken)
 
     def close(self) -> None:
         """See Transport."""

@@ -134,7 +134,9 @@ def test_a_move_never_overwrites_existing_data(shell: list[str], data: Path, pat
     assert reset.is_dir()
     assert (data / "member" / "wal").is_dir()
     (data / "member").rename(data / "away")
+    (reset.parent / ".isolated.pem").touch()  # left by the isolated boot of a cluster with authentication
     assert code(shell, actions.adopt(paths, str(data))) == 0
+    assert not reset.parent.exists()
     assert code(shell, actions.adopt(paths, str(data))) == 0, "and it can be given again"
 
 

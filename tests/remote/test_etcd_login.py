@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import json
 from dataclasses import replace
 
@@ -128,3 +129,12 @@ def test_a_rejected_password_is_an_input_error(tmp_path):
     )
     with pytest.raises(InputError, match="n1: etcd rejected the password of user root"):
         transport.batch(HOST, [ctl_of("docker").health().command])
+
+
+@pytest.mark.parametrize("kind", ["upload", "download", "relay"])
+def test_a_request_with_a_stream_gets_the_login_too(tmp_path, kind):
+    transport, command = with_docker(tmp_path, ""), ctl_of("docker").members().command
+    streams = (HOST, command) if kind == "relay" else (io.BytesIO(),)
+    results = getattr(transport, kind)(HOST, command, *streams)
+    assert set((tmp_path / "logins").read_text().splitlines()) == {f"root:{PASSWORD}"}
+    assert "ecret" not in repr(results)
