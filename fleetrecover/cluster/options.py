@@ -49,3 +49,6 @@ class RecoverOptions:
     journaled_revision: int = field(
         default=0, kw_only=True
     )  # the highest that this workstation's earlier runs have served
+    # What the operator has confirmed. A plan that is made again after the fence keeps to it.
+    confirmed_remedy: Remedy | None = field(default=None, kw_only=True)
+    confirmed_bump: int = field(default=0, kw_only=True)

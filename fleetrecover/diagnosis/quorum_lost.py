@@ -321,7 +321,8 @@ def _with_choice(
     moved = [each.host for each in misplaced(survey, known) if each.host in ready]
     if moved and len(ready) >= quorum(len(voters)):
         why = _("the cluster knows {hosts} by an old peer address", hosts=", ".join(moved))
-    if options.survivor is None and can_elect(survey, known, ready):
+    must_rebuild = options.survivor is not None or options.confirmed_remedy is Remedy.RESET
+    if not must_rebuild and can_elect(survey, known, ready):
         remedy = Remedy.START
         failures = {name: failed_start_finding(survey, survey.node(name)) for name in ready}
         able = [name for name in ready if failures[name] is None]

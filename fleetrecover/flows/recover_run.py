@@ -243,7 +243,11 @@ class RecoveryRun:
         choice.
         """
         self.env.memory.stopped()
-        survey, diagnosis, fresh = self.plan_again(plan)
+        # The fence can make less seem enough: an instance that it created could be started, and a final WAL can complete
+        # a proof. The run still does what was confirmed.
+        bump = plan.revision.bump if plan.revision is not None else 0
+        confirmed = replace(self.options, confirmed_remedy=plan.remedy, confirmed_bump=bump)
+        survey, diagnosis, fresh = replace(self, options=confirmed).plan_again(plan)
         return survey, diagnosis, check_agreement(plan, agreed, fresh, diagnosis.choice)
 
     def plan_again(self, plan: Plan) -> tuple[Survey, Diagnosis, Plan | None]:

@@ -31,7 +31,7 @@ def decide_revision(ctx: PlanContext, choice: Choice | None) -> RevisionChange |
     # Once data has been moved, the logs in place no longer show what was proven when the run began.
     complete = recorded == 0 if recorded is not None else _is_complete(choice)
     requested = bool(ctx.options.bump) and recorded is None and not final
-    if complete and not requested:
+    if complete and not requested and not ctx.options.confirmed_bump:
         return RevisionChange(RevisionAction.NONE)
     if ctx.options.keep_revision:
         return RevisionChange(RevisionAction.KEEP)
@@ -40,7 +40,7 @@ def decide_revision(ctx: PlanContext, choice: Choice | None) -> RevisionChange |
     if recorded:
         return RevisionChange(RevisionAction.RAISE, recorded)
     db = ctx.survivor_node.db
-    bump = choose_bump(ctx, db.revision if db is not None else 0)
+    bump = max(choose_bump(ctx, db.revision if db is not None else 0), ctx.options.confirmed_bump)
     return RevisionChange(RevisionAction.RAISE, bump, requested=requested)
 
 
