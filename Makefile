@@ -10,7 +10,7 @@ PROBE := $(BIN)/python -m fleetrecover.lab.install --probe
 # hundreds of processes are started by the tests: none compiles the sources anew, whatever the machine's default is
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: help drill test test-all check lint types types-macos unit lab-tools test-tools browser shellcheck e2e nightly generated fault-matrix soak mutants wheel pyz deb docs clean
+.PHONY: help drill test combinations test-all check lint types types-macos unit lab-tools test-tools browser shellcheck e2e nightly generated fault-matrix soak mutants wheel pyz deb docs clean
 
 help:  ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 18
@@ -40,6 +40,9 @@ test: test-tools  ## check, the longer unit tests and the main scenarios on real
 	@# collecting once saves every worker from compiling the tests; errors show below
 	@$(BIN)/pytest --collect-only >/dev/null 2>&1 & $(MAKE) --no-print-directory -j2 lint types types-macos; code=$$?; wait; exit $$code
 	@$(BIN)/pytest -m "not slow" -n $(JOBS) --dist worksteal --no-loadscope-reorder --durations=15
+
+combinations: test-tools  ## one life of a cluster in every pair of settings, judged by a witness
+	@$(BIN)/pytest -m slow tests/combinations -n 2 --maxschedchunk 1 --durations=12
 
 check: $(READY)  ## lint, types and the fast tests
 	@$(MAKE) --no-print-directory --output-sync -j2 lint types unit

@@ -1,0 +1,120 @@
+"""The witness objects to each kind of false claim, and to no true one."""
+
+from __future__ import annotations
+
+import ast
+import gzip
+from base64 import b64encode
+from dataclasses import replace
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from tests.e2e import claims, witness
+from tests.e2e.tool import Ran
+from tests.e2e.witness import PREFIX, Witness, span
+
+A, B, C = (claims.Write(key, "etcd1", revision, at) for key, revision, at in (("a", 1, 0), ("b", 2, 1), ("c", 3, 4)))
+BEFORE = claims.Before(("recover",), at=2, writes=2, keys={"a", "b"})
+AFTER = claims.After(
+    code=0,
+    screen="",
+    at=5,
+    election=1,
+    writes=[A, B, C],
+    later_writes=[claims.Write("d", "etcd1", 4, 6)],
+    members={"etcd1": {"a", "b", "c"}, "etcd2": {"a", "b", "c"}},
+    nowhere=set(),
+    leaks=[],
+)
+LACKS_B = {"members": {"etcd1": {"a", "b", "c"}, "etcd2": {"a", "c"}}}
+FELL = {"writes": [A, B, replace(C, revision=2, fell=True)]}
+RAISED = "Revision: raised by 1,000, so that watchers list again Downtime: none added"
+RESTORED = "Data loss: all writes after revision 1 Downtime: etcd is stopped"
+
+
+@pytest.mark.parametrize(
+    ("screen", "seen", "objection"),
+    [
+        ("Data loss: none", {}, ""),
+        ("Data loss: none", LACKS_B, "etcd2 lacks 1 acknowledged"),
+        ("Data loss: none", {"members": {"etcd1": {"a", "b"}}}, "such as c"),
+        ("(provably complete)", LACKS_B, "etcd2 lacks 1 acknowledged"),
+        ("Data loss: possible", LACKS_B, ""),
+        ("", FELL, "the revision fell"),
+        ("WARNING: the revision goes back down", FELL, ""),
+        ("Data loss: possible", {"nowhere": {"b"}}, "neither the cluster nor a disk"),
+        ("Downtime: none (the cluster stays available)", {}, ""),
+        ("Downtime: none (the cluster stays available)", {"at": 60}, "no write was acknowledged for 56 s"),
+        ("Downtime: none added", {"at": 60}, ""),
+        ("2 members take writes.", {}, ""),
+        ("1 member takes writes.", {}, "those that commit one"),
+        ("No member takes writes.", {}, "those that commit one"),
+        ("Recovered: 3 of 3 members healthy", {}, "those that commit one"),
+        (RAISED, {}, "but the revision is 4"),
+        (RAISED, {"later_writes": [replace(C, revision=1004)]}, ""),
+        (RAISED, {"code": 21}, ""),
+        ("Revision: unchanged Downtime:", {"later_writes": [replace(C, revision=10**9)]}, "but it rose"),
+        ("Plan ab12: reset etcd1, then add etcd2, etcd3. Downtime:", {}, "['etcd3'] commit no write"),
+        (RESTORED, {}, "differs from that revision"),
+        (RESTORED, {"members": {"etcd1": {"a"}}}, ""),
+        ("", {"leaks": ["the screen"]}, "a secret is in the screen"),
+    ],
+)
+def test_a_claim_is_held_against_what_the_clients_saw(screen, seen, objection):
+    found = claims.broken(BEFORE, replace(AFTER, screen=screen, **seen))
+    assert [objection in line for line in found] == ([True] * len(found) if objection else [])
+    assert bool(found) is bool(objection)
+
+
+def test_keys_may_go_with_accept_loss():
+    assert claims.broken(replace(BEFORE, words=("clean", "--accept-loss", "1")), replace(AFTER, nowhere={"b"})) == []
+
+
+def test_a_secret_is_found_in_every_spelling():
+    secret = b"hunter2-hunter2"
+    texts = {f"base64 after {offset}": b64encode(b"x" * offset + secret + b"y") for offset in range(3)}
+    texts |= {"plain": secret, "hexadecimal": secret.hex().encode(), "archive.gz": gzip.compress(secret)}
+    assert claims.leaks({**texts, "masked": b"***"}, [secret.decode()]) == list(texts)
+
+
+@pytest.mark.parametrize("module", [witness, claims])
+def test_the_witness_imports_only_the_lab_from_the_product(module):
+    nodes = list(ast.walk(ast.parse(Path(module.__file__).read_text())))
+    names = [node.module for node in nodes if isinstance(node, ast.ImportFrom)]
+    names += [alias.name for node in nodes if isinstance(node, ast.Import) for alias in node.names]
+    assert [name for name in names if name.startswith("fleetrecover") and not name.startswith("fleetrecover.lab")] == []
+
+
+@pytest.mark.lab
+@pytest.mark.slow
+def test_the_witness_sees_planted_faults_on_a_real_cluster(fleet, tmp_path):
+    lab, _ = fleet(2)
+
+    def objection(screen, harm):
+        """Return what the witness says of a command that does this harm and prints that screen."""
+        liar = SimpleNamespace(run=lambda *_, **__: (harm(), Ran(0, screen, ""))[1])
+        with pytest.raises(AssertionError, match="the witness objects") as caught:
+            seen.run(liar, "recover")
+        return str(caught.value)
+
+    def delete_keys():
+        with seen.connect("etcd1") as etcd:
+            etcd.ask("kv/deleterange", **span(PREFIX))
+
+    with Witness(lab, secrets=("hunter2-hunter2",), desk=tmp_path) as seen:
+        said = objection("Revision: raised by 1,000,000 Downtime: none added", lambda: None)
+        assert "but the revision is" in said
+        said = objection("Data loss: none", delete_keys)
+        assert "lacks" in said and "neither the cluster nor a disk" in said
+        said = objection("", lambda: (tmp_path / "journal").write_text("hunter2-hunter2"))
+        assert f"a secret is in {tmp_path}/journal" in said
+
+        def lose_quorum():
+            lab.power_off("etcd2")
+            stall = (claims.ELECTION_TIMEOUTS + 1) * seen.election
+            lab.shell("etcd1", f"sleep {stall}")
+
+        said = objection("Downtime: none (the cluster stays available). 1 member takes writes.", lose_quorum)
+        assert "no write was acknowledged" in said and "those that commit one are []" in said
