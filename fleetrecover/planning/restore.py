@@ -160,5 +160,5 @@ def fingerprint(survey: Survey, plan: RestorePlan) -> str:
         lasting = [(c.id, c.name) for c in node.containers if not made_by_unit(node, c)]
         basis.append((node.name, node.accessible, node.healthy, lasting))
         basis.append([(run_dir.run, run_dir.original) for run_dir in node.open_keeps()])
-    basis += [(type(step).__name__, step.node) for step in plan.steps]
+    basis += sorted((type(step).__name__, step.node) for step in plan.steps)  # a new leader changes only their order
     return hashlib.sha256(repr(basis).encode()).hexdigest()[:16]

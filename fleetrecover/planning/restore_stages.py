@@ -11,6 +11,7 @@ from fleetrecover.cluster.obstacles import not_supplied
 from fleetrecover.commands.restore import RestoredIdentity
 from fleetrecover.facts import Definition, NodeFacts, Role
 from fleetrecover.language import _
+from fleetrecover.planning._stop_order import leader_last
 from fleetrecover.planning.certificates import with_certificates
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.instances import fleet_restart_policy, note_incomplete_copies
@@ -138,7 +139,9 @@ def _stages(
             [_stage_data(ctx, job, node, specs[node.name][0], cluster, bump, patched=patched) for node in targets],
             hosts,
         ),
-        stage("fence", _("Stop etcd and its dependents"), _fence_lanes(ctx, job, targets), hosts),
+        *leader_last(
+            ctx.survey, stage("fence", _("Stop etcd and its dependents"), _fence_lanes(ctx, job, targets), hosts)
+        ),
         stage("switch", _("Back up old data and install new data"), switching, hosts),
         stage("start", _("Start etcd"), [_start(ctx, job, n, *specs[n.name]) for n in targets]),
     ]

@@ -24,6 +24,7 @@ from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths
 from fleetrecover.commands.restore import RestoreState
 from fleetrecover.facts import RESTORE, Container, NodeFacts, RunDir, Survey, set_aside_by
 from fleetrecover.language import _, formatted, ngettext
+from fleetrecover.planning._stop_order import leader_last
 from fleetrecover.planning.undo_safety import (
     left_behind,
     refuse_beside,
@@ -180,20 +181,17 @@ class UndoPlan:
 def _stages(survey: Survey, run: str, kind: str, todo: Sequence[NodeFacts], starting: StartOrder) -> list[Stage | None]:
     """Return the stages for the nodes in `todo`; None for a stage with nothing to do."""
     first, rest = _containers(survey, todo, run, starting)
+    stopping = [
+        [
+            BeginUndo(n.name, *where(n, run)),
+            *_hold(survey, n, run, starting),
+            *_stop_clients(survey, n, run, todo, kind),
+            *_stop(survey, n, run, starting),
+        ]
+        for n in todo
+    ]
     return [
-        stage(
-            "stop",
-            _("Stop and remove the run's containers"),
-            [
-                [
-                    BeginUndo(n.name, *where(n, run)),
-                    *_hold(survey, n, run, starting),
-                    *_stop_clients(survey, n, run, todo, kind),
-                    *_stop(survey, n, run, starting),
-                ]
-                for n in todo
-            ],
-        ),
+        *leader_last(survey, stage("stop", _("Stop and remove the run's containers"), stopping)),
         stage("data", _("Restore the original data"), [_data(survey, n, run) for n in todo]),
         stage("containers", _("Restore the original containers"), first),
         stage("containers-rest", _("Start the remaining members"), rest),

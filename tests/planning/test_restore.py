@@ -141,6 +141,28 @@ def test_an_available_cluster_is_overwritten_only_with_replace_living() -> None:
     assert plan_restore(living, replace_living=True).targets == ("n1",)
 
 
+def test_a_restore_stops_the_dependents_and_the_followers_before_the_leader() -> None:
+    survey = FakeFleet.broken(3).survey()
+
+    def led_by(leader: int) -> RestorePlan:
+        nodes = tuple(
+            replace(node, status=EtcdStatus("3.4.23", number, 2, leader, 3, 9, 9, 100, False, True))
+            for number, node in enumerate(survey.nodes, 1)
+        )
+        return plan_restore(replace(survey, nodes=nodes), replace_living=True, neighbours={"n2": ("kube-apiserver",)})
+
+    stops = {
+        part.name: [(type(step).__name__, step.node) for step in part.steps]
+        for part in led_by(2).stages
+        if part.name.startswith("fence")
+    }
+    assert list(stops.items()) == [
+        ("fence", [("Fence", "n1"), ("StopNeighbours", "n2"), ("Fence", "n3")]),
+        ("fence-leader", [("Fence", "n2")]),
+    ]
+    assert r.fingerprint(survey, led_by(2)) == r.fingerprint(survey, led_by(3)), "an election at the prompt is harmless"
+
+
 def test_running_members_that_cannot_be_queried_block_a_restore() -> None:
     mute = Problem("command", "endpoint-status: context deadline exceeded")
     nodes = [surveys.node(n, log(n, [(2, 20)]), status_problem=mute) for n in (1, 2, 3)]

@@ -86,7 +86,7 @@ def test_a_host_with_an_unresponsive_runtime_is_left_out() -> None:
 def test_everything_is_stopped_before_data_is_moved_and_moved_before_anything_starts() -> None:
     """Old data never runs beside the recovered cluster."""
     kinds = [part.name for part in u.make_undo(recovered().survey(), RUN).stages]
-    assert kinds == ["stop", "data", "containers", "neighbours", "undone"]
+    assert kinds == ["stop", "stop-leader", "data", "containers", "neighbours", "undone"]
 
 
 def test_an_undo_is_refused_until_a_later_run_is_undone() -> None:
