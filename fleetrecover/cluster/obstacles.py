@@ -40,9 +40,9 @@ def _lacks_space(node: NodeFacts) -> bool:
 
 
 def runs_without_mount(node: NodeFacts, instance: Container | None) -> bool:
-    """Return whether the files below an absent mount are the member's own, so that the mount is only a setting.
+    """Return whether etcd last ran on the files below an absent mount, and has client writes there.
 
-    They may also be a copy from before the data moved to that disk, or what etcd has bootstrapped for lack of it.
+    They may still be a copy from before the data moved to that disk: see `cluster._disks`.
     """
     data = node.data
     if data is None or data.absent is None:

@@ -261,7 +261,9 @@ def _absent_disk(single: Mapping[str, str]) -> AbsentDisk | None:
     if "unmounted" in single:
         written = int(_number(single["written"])) if single.get("written") else None
         at_boot = single.get("at-boot") != "0"
-        return AbsentDisk(single["unmounted"], single.get("unmounted-by", ""), at_boot=at_boot, written=written)
+        attached = {"1": True, "0": False}.get(single.get("attached", ""))
+        source = single.get("unmounted-by", "")
+        return AbsentDisk(single["unmounted"], source, at_boot=at_boot, written=written, attached=attached)
     if "dangling" in single:
         return AbsentDisk(single.get("dangling-to", ""), single["dangling"], is_link=True)
     return None
@@ -361,6 +363,7 @@ def parse_pin(text: str) -> RunManifest:
             tool=str(value.get("tool", "")),
             meant=tuple((str(word), str(member)) for word, member in value.get("meant", [])),
             unverified=value.get("unverified") is True,
+            removed=tuple(str(name) for name in value.get("removed", [])),
             names_only=value.get("names_only") is True,
             method=RESEED if value.get("method") == RESEED else RESET,
             restored=_restored(value.get("restored")),

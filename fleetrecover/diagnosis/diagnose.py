@@ -32,7 +32,7 @@ from fleetrecover.diagnosis.rules.members import authentication
 from fleetrecover.diagnosis.rules.rancher_container import damaged_rancher_finding
 from fleetrecover.diagnosis.rules.runs import RunNamed, interrupted_undo_finding, restore_open
 from fleetrecover.diagnosis.rules.versions import version_barriers
-from fleetrecover.diagnosis.suggestions import with_dead
+from fleetrecover.diagnosis.suggestions import suggest, with_dead
 from fleetrecover.etcd.log import compare_logs
 from fleetrecover.facts import RESEED, Survey
 from fleetrecover.language import N_, _
@@ -54,11 +54,25 @@ def diagnose(survey: Survey, wish: RecoverOptions) -> Diagnosis:
         shown = found = _giving_up(survey, _judge(without_data_of(survey, given_up), wish), given_up)
     if wish.survivor and not wish.keep_revision and _strands_clients(survey, found, wish.survivor):
         found = _giving_up(survey, rebuilt_for_clients(survey, wish, found), given_up)
+    if wish.survivor is None:
+        found = _mounting_first(survey, found)
     # Every suggested command repeats `--dead`, so that the operator is not asked for it again.
     dead = _dead_arguments(wish)
     findings = tuple(_declaring(each, dead) for each in found.findings)
     cause = _declaring(found.cause, dead) if found.cause is not None else None
     return replace(found, findings=findings, cause=cause, options=_options(wish))
+
+
+def _mounting_first(survey: Survey, found: Diagnosis) -> Diagnosis:
+    """Put an absent disk before a choice of sides. One side may be only what etcd has made for lack of that disk."""
+    conflict, absent = found.cause, next(unknown.absent_disk_findings(survey), None)
+    if conflict is None or not conflict.sides or absent is None:
+        return found
+    advice = suggest("{mount}. Only if that disk is given up: {choose}", mount=absent.advice, choose=conflict.advice)
+    cause = replace(absent, advice=advice, sides=conflict.sides)
+    others = [each for each in found.findings if each not in (absent, conflict)]
+    findings = ranked([cause, replace(conflict, advice=""), *others])
+    return replace(found, cause=cause, why=cause.message, findings=findings)
 
 
 def _strands_clients(survey: Survey, found: Diagnosis, survivor: str) -> bool:

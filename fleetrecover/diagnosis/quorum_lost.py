@@ -50,6 +50,7 @@ from fleetrecover.diagnosis.rules.replicas import (
 )
 from fleetrecover.diagnosis.rules.runs import restore_open, run_finding
 from fleetrecover.diagnosis.rules.symptoms import slow_disk_finding
+from fleetrecover.diagnosis.rules.unknown import absent_disk_findings
 from fleetrecover.diagnosis.rules.versions import recheck_for_survivor
 from fleetrecover.diagnosis.suggestions import suggest
 from fleetrecover.facts import IN_CONTAINER, RESEED, NodeFacts, Survey
@@ -306,12 +307,17 @@ def _with_choice(
     run: ActiveRun | None,
 ) -> Diagnosis:
     """Diagnose a cluster with an eligible survivor: a start is enough, a reset is needed, or both are blocked."""
+    aside = frozenset(found.host for found in choice.aside)
+    ready = startable(survey, options, known, aside)
+    # The disks that are not mounted may be a quorum, and nothing below is true of them.
+    if any(absent_disk_findings(survey)) and not can_elect(survey, known, ready):
+        unread = unread_finding(survey, options, choice.survivor)
+        if unread is not None:
+            return blocked(unread, known, choice, _without(found, unread), run)
     # A disk that cannot survive may still have newer data, which the recovery would silently lose.
     ahead = ahead_of_survivor_finding(survey, options, choice)
     if ahead is not None:
         return replace(blocked(ahead, known, choice, found, run), verdict=Verdict.QUORUM_LOST)
-    aside = frozenset(found.host for found in choice.aside)
-    ready = startable(survey, options, known, aside)
     stuck = waits_for_files(survey, options, known, aside, choice, found, run)
     if stuck is not None:
         return stuck
@@ -322,7 +328,10 @@ def _with_choice(
     if moved and len(ready) >= quorum(len(voters)):
         why = _("the cluster knows {hosts} by an old peer address", hosts=", ".join(moved))
     must_rebuild = options.survivor is not None or options.confirmed_remedy is Remedy.RESET
-    if not must_rebuild and can_elect(survey, known, ready):
+    if choice.outdated:
+        # Clients have seen later revisions, and only a rebuild can raise the revision above those.
+        why = choice.outdated
+    elif not must_rebuild and can_elect(survey, known, ready):
         remedy = Remedy.START
         failures = {name: failed_start_finding(survey, survey.node(name)) for name in ready}
         able = [name for name in ready if failures[name] is None]
@@ -556,7 +565,7 @@ def waits_for_files(
     """Return a blocked diagnosis if a host's condition prevents a plain start, or else the start of the survivor."""
     enough = quorum(len(voting(known)))
     able = startable(survey, wish, known, aside, files=False)
-    starts = wish.survivor is None and len(able) >= enough
+    starts = wish.survivor is None and not choice.outdated and len(able) >= enough
     if starts and len(startable(survey, wish, known, aside)) >= enough:
         return None
     return blocked_by_files(survey, able if starts else (choice.survivor,), known, choice, found, run)

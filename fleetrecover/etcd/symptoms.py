@@ -23,7 +23,8 @@ _SIGNAL = "received (terminated|interrupt) signal|received signal; shutting down
 _ELECTION = "(elected leader [0-9a-f]+|changed leader from [0-9a-f]+ to [0-9a-f]+) at term"
 _SLOW_FLUSH = "slow fdatasync|sync duration of"
 _FATAL = '"level":"(fatal|panic)"| C [|] |panic: |fatal error: | level=fatal |FATAL] |(^| )F[0-9]+ [0-9]+:'
-EVENTS = f"{_START}|{_SERVES}|{_SIGNAL}|{_ELECTION}|{_SLOW_FLUSH}|{_FATAL}|{REMOVED}|{RUN_ENDED}"
+_NO_MEMBER = "the member has been permanently removed from the cluster"
+EVENTS = f"{_START}|{_SERVES}|{_SIGNAL}|{_ELECTION}|{_SLOW_FLUSH}|{_FATAL}|{_NO_MEMBER}|{REMOVED}|{RUN_ENDED}"
 WARNINGS = '"level":"(warn|error)"| [WE] [|] |rejected connection.*tls: '
 """Extended regular expressions for the lines that `read_symptoms` needs, in JSON logs and in capnslog (before 3.5)."""
 
@@ -97,7 +98,18 @@ def read_symptoms(log: str, now: float, utc_offset: int = 0, *, running: bool = 
         is_slow=any(_SLOW_REQUEST.search(line) for line in recent),
         rejections=_rejections(dated),
         warnings=_last_warnings([record for __, record in dated]),
+        removed=_was_removed([record for __, record in dated]),
     )
+
+
+def _was_removed(records: Sequence[LogRecord]) -> bool:
+    """Return whether a peer has told the member that it was removed, at any time. If it served later, it has other data."""
+    for record in reversed(records):
+        if _SERVES in record.text:
+            return False
+        if _NO_MEMBER in record.text:
+            return True
+    return False
 
 
 def _with_ages(output: str, now: float, utc_offset: int) -> Iterator[list[tuple[float, LogRecord]]]:

@@ -10,6 +10,7 @@ from pathlib import Path
 from fleetrecover import __version__
 from fleetrecover.apply.events import Events
 from fleetrecover.checks.kubernetes import with_kubernetes
+from fleetrecover.cluster._disks import with_disks_given_up
 from fleetrecover.cluster.declared_dead import resolved, ssh_responds
 from fleetrecover.cluster.histories import possibly_ahead
 from fleetrecover.cluster.interrupted import close_stale
@@ -23,6 +24,7 @@ from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
 from fleetrecover.errors import InputError, Refused, Undetermined
 from fleetrecover.facts import Survey, WorkDir
+from fleetrecover.flows._journaled import with_removals
 from fleetrecover.flows.new_hosts import (
     DefinitionFinder,
     places_like,
@@ -162,8 +164,10 @@ def _finder(
 
 
 def with_runs(survey: Survey, wish: RecoverOptions) -> tuple[Survey, RecoverOptions]:
-    """Return the survey with stale runs closed, and the options merged with those of the open run. Raises Refused."""
+    """Return the survey as the options and the runs decide it, and the options merged with the open run's. Raises Refused."""
     refuse_living_dead(survey, wish)
+    if wish.survivor is not None:
+        survey = with_disks_given_up(survey)
     survey = close_stale(survey, effective(wish, survey))
     return survey, effective(wish, survey)
 
@@ -185,7 +189,7 @@ def settled_survey(
             break
         sleep(pause)
         survey = replace(take_survey(fleet, transport, memory=memory), decided=before)
-    return survey
+    return with_removals(survey)
 
 
 def look_at_work_dir(

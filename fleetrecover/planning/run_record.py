@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
+from fleetrecover.cluster._removed import has_logged_removal
 from fleetrecover.cluster.host_names import naming_of
 from fleetrecover.cluster.instances import leftovers, named_container, original_restart_policy
 from fleetrecover.cluster.options import Remedy
@@ -40,6 +41,7 @@ def recovery_manifest(ctx: PlanContext, survivor: str | None) -> RunManifest:
         meant=tuple(sorted(ctx.options.meant)),
         names_only=ctx.names_only,
         unverified=kind is Remedy.RESET and any(n.name == survivor and n.database_doubt for n in ctx.survey.nodes),
+        removed=tuple(node.name for node in ctx.survey.nodes if kind is Remedy.RESET and has_logged_removal(node)),
         method=ctx.method.name if ctx.method else ctx.open_run.method if ctx.open_run else RESET,
         bump=ctx.bump if decided else None,
         loss_start=start,

@@ -34,7 +34,9 @@ def data_loss(survey: Survey, diagnosis: Diagnosis) -> list[str]:
         outliers = _outliers(survey)
         if window is not None:
             return [possible, window.text, *outliers]
-        return [_("possible (the members' contents differ)"), *outliers] if outliers else [_("none")]
+        if outliers:
+            return [_("possible (the members' contents differ)"), *outliers]
+        return _of_a_start(survey, diagnosis) if diagnosis.remedy is Remedy.START else [_("none")]
     if window is None:
         return [_("none (provably complete, {condition})", condition=CONDITION)]
     chosen = (
@@ -43,7 +45,17 @@ def data_loss(survey: Survey, diagnosis: Diagnosis) -> list[str]:
         else []
     )
     result = _("yes (you chose the survivor)") if chosen else possible
-    return [result, *chosen, *_damage(choice), window.text, *_reasons(survey, diagnosis, choice)]
+    outdated = [_("This data is outdated: {removal}.", removal=choice.outdated)] if choice.outdated else []
+    return [result, *chosen, *outdated, *_damage(choice), window.text, *_reasons(survey, diagnosis, choice)]
+
+
+def _of_a_start(survey: Survey, diagnosis: Diagnosis) -> list[str]:
+    """Say what a plain start rests on. A quorum has every acknowledged write only if its disks are the current ones."""
+    lines = [_("none (a quorum starts on its own data, {condition})", condition=CONDITION)]
+    unread = [member.label for member in diagnosis.voters if not member.host or not survey.at_hand(member.host)]
+    if unread:
+        lines.append(_("If the cluster went on with only {hosts}, those writes are lost.", hosts=", ".join(unread)))
+    return lines
 
 
 def _replaced_by_choice(survey: Survey, diagnosis: Diagnosis) -> list[NodeFacts]:

@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
+from fleetrecover.cluster._disks import needs_no_mount
 from fleetrecover.cluster.instances import own_of
 from fleetrecover.cluster.obstacles import runs_without_mount
 from fleetrecover.cluster.run_data import evidence_backup
@@ -143,8 +144,11 @@ def read_member(
     if listing.data.forbidden:
         return _not_allowed(seen, listing.data)
     read = read_data(reader, seen, listing, wanted) if wanted is not None else seen
-    if listing.without_mount is not None and runs_without_mount(read, own):
-        return replace(read, data=listing.without_mount)
+    if listing.without_mount is not None and listing.data.absent is not None:
+        if needs_no_mount(read, own):
+            return replace(read, data=listing.without_mount)
+        if runs_without_mount(read, own):
+            return replace(read, data=replace(listing.data, absent=replace(listing.data.absent, bypassed=True)))
     # Other files below an absent mount are no evidence, unless it serves from them or a run has put its data aside.
     if listing.data.absent is not None and not seen.healthy and evidence_backup(seen) is None:
         absent = Problem(UNMOUNTED, _("the disk of {path} is not there", path=listing.data.absent.path))

@@ -26,7 +26,7 @@ evidence.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from functools import cached_property
 from itertools import combinations
@@ -71,8 +71,10 @@ class ProofKind(StrEnum):
     BEST = "best-available"
 
 
-CONDITION = _("if disks honour fsync, and none is an older copy, was refilled after a wipe, or was reset by force")
-"""The assumption behind COMPLETE. A violation may leave no trace on any disk (docs/decisions/0047)."""
+CONDITION = _(
+    "if disks honour fsync, and none, even if unread, is an older copy, was refilled after a wipe, or was reset by force"
+)
+"""The assumption behind COMPLETE. A violation may leave no trace on any disk."""
 
 
 @dataclass(frozen=True)
@@ -105,6 +107,7 @@ class Choice:
         str, ...
     ] = ()  # what may be missing because the survivor's files are damaged; also part of `may_miss`
     forked: bool = False  # a diverged side is given up, whose writes may be older than the survivor's last
+    outdated: str = field(default="", kw_only=True)  # how it is known that the cluster went on without this WAL
 
 
 @dataclass(frozen=True)
@@ -230,13 +233,12 @@ class _ProofInputs:
     def strangers(self) -> tuple[str, ...]:
         """The hosts whose logs belong to, or voted for, a member that the chosen log does not know.
 
-        A member receives entries and requests votes only after its addition is committed, so the chosen log lacks a
+        A member creates its WAL and requests votes only after its addition is committed, so the chosen log lacks a
         committed entry.
         """
         known = self.chosen.log.configuration_at_end
         heard_of = known.voters | known.learners | known.removed | {0}  # 0: it has not voted
-        members = (each for each in self.everybody if each.log.last.index)
-        return tuple(each.host for each in members if {each.log.node_id, each.log.hard_state.vote} - heard_of)
+        return tuple(each.host for each in self.everybody if {each.log.node_id, each.log.hard_state.vote} - heard_of)
 
     @property
     def cut(self) -> bool:

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
+from fleetrecover.cluster._disks import unread_disk
+from fleetrecover.cluster._removed import describe_removal
 from fleetrecover.cluster.declared_dead import resolved
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.leaders import leads_without_wal
@@ -48,6 +50,8 @@ def discount_earlier_runs(survey: Survey, choice: Choice | NoChoice) -> Choice |
     if isinstance(choice, NoChoice):
         return choice
     chosen = survey.node(choice.survivor)
+    if removal := describe_removal(survey, chosen):
+        choice = replace(choice, proof=ProofKind.BEST, outdated=removal, may_miss=(removal, *choice.may_miss))
     given_up = next((k.run for k in chosen.open_keeps() if k.original and k.pin and k.pin.kind == Remedy.REPAIR), None)
     if given_up is not None and not chosen.has_member:
         text = _(
@@ -159,6 +163,10 @@ def candidates_of(survey: Survey, wish: RecoverOptions) -> tuple[Candidate, ...]
                     "{node} runs with --unsafe-no-fsync: writes that it acknowledged may not be on its disk",
                     node=node.name,
                 )
+            )
+        if (disk := unread_disk(survey, node)) is not None:
+            notes.append(
+                _("{path} is not mounted on {node}, so its WAL may be an older copy", path=disk.path, node=node.name)
             )
         if node.pair is not None and node.pair.doubt:
             notes.append(formatted("{}: {}", node.name, node.pair.doubt))

@@ -152,24 +152,72 @@ def test_unmounted_disks_block_until_they_are_mounted_or_given_up(fleet, given_u
             assert_whole(lab, tool, early | late)
 
 
-@pytest.mark.slow
-def test_members_that_run_without_a_disk_of_fstab_are_started_and_reseeded_on_their_data(fleet):
-    lab, tool = fleet(3)
-    written = lab.client().fill("/before/", 50)
+@contextmanager
+def with_line_in_fstab(lab, options):
     try:
         for host in lab.hosts:
-            lab.shell(host.name, f"echo '/dev/gone {DATA} ext4 nofail 0 0' >>/etc/fstab")
-        serving = tool.run("diagnose")
-        assert (serving.code, "last written at" in " ".join(serving.out.split())) == (0, True)
-        assert "docker stop" not in serving.out
-        for more in ((), ("--survivor", "etcd1")):
-            for host in lab.hosts:
-                lab.shell(host.name, "docker stop -t 2 etcd")
-            assert tool.recover(lab.name, *more).code == 0
+            lab.shell(host.name, f"echo '/dev/gone {DATA} ext4 {options} 0 0' >>/etc/fstab")
+        yield
     finally:
         for host in lab.hosts:
             lab.shell(host.name, "sed -i '/^.dev.gone /d' /etc/fstab")
+
+
+def stop_all(lab):
+    for host in lab.hosts:
+        lab.shell(host.name, "docker stop -t 2 etcd")
+
+
+@pytest.mark.slow
+def test_a_noauto_line_blocks_neither_a_start_nor_a_reseed(fleet):
+    lab, tool = fleet(3)
+    written = lab.client().fill("/before/", 50)
+    with with_line_in_fstab(lab, "noauto"):
+        serving = tool.run("diagnose")
+        assert (serving.code, "last written at" in " ".join(serving.out.split())) == (0, True)
+        assert "docker stop" not in serving.out
+        stop_all(lab)
+        assert tool.recover(lab.name).code == 0
+        stop_all(lab)
+        lab.wipe("etcd2")
+        lab.wipe("etcd3")
+        assert tool.recover(lab.name).code == 0
     assert_whole(lab, tool, written)
+
+
+@pytest.mark.slow
+def test_a_disk_that_should_come_at_boot_blocks_a_start_until_it_is_given_up(fleet):
+    lab, tool = fleet(3)
+    written = lab.client().fill("/before/", 50)
+    with with_line_in_fstab(lab, "nofail"):
+        assert tool.run("diagnose").code == 10
+        assert "device is missing on etcd1, etcd2, etcd3" in finding(tool, "unmounted")["message"]
+        stop_all(lab)
+        assert tool.run("recover", "--yes", lab.name).code == 12
+        assert [lab.shell(host.name, "docker ps -q") for host in lab.hosts] == ["", "", ""]
+        ran = tool.run("recover", "--json", "--yes", lab.name, "--survivor", "etcd1")
+        assert (ran.code, ran.document["survivor"]["proof"]) == (10, "best-available")
+        assert f"remove {DATA} from /etc/fstab on etcd1, etcd2, etcd3" in ran.document["next"]
+    assert_whole(lab, tool, written)
+
+
+@pytest.mark.slow
+@types(manual.mount)
+def test_members_that_serve_old_files_below_a_mount_get_their_disks_back_by_the_printed_commands(fleet):
+    lab, tool = fleet(3)
+    written = lab.client().fill("/early/", 50)
+    with ExitStack() as stack:
+        for host in lab.hosts:
+            lab.shell(host.name, f"docker stop etcd; cp -a {DATA}/member /opt/old; docker start etcd")
+            stack.enter_context(on_a_disk_of_fstab(lab, host.name))
+        written |= lab.client().fill("/late/", 50)
+        stop_all(lab)
+        for host in lab.hosts:
+            lab.shell(host.name, f"umount {DATA}; mv /opt/old {DATA}/member; docker start etcd")
+        lab.wait_healthy()
+        type_lines(finding(tool, "unmounted")["advice"])
+        tool.recover(lab.name)
+        assert_whole(lab, tool, written)
 
 
 @pytest.mark.slow

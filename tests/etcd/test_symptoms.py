@@ -130,3 +130,16 @@ def test_flush_times_come_from_the_histogram():
     metrics = "".join(f"etcd_disk_wal_fsync_duration_seconds_{row}\n" for row in rows)
     assert read_flush_times(metrics) == FlushTimes(100, 0.45, 0.512)
     assert read_flush_times("") is None
+
+
+@pytest.mark.parametrize(
+    "told",
+    [
+        capnslog(9000, "E | etcdserver: the member has been permanently removed from the cluster"),
+        json_line(9000, '"msg":"server error","error":"the member has been permanently removed from the cluster"'),
+    ],
+)
+def test_a_removal_counts_at_any_age_until_the_member_serves_again(told):
+    warnings = [capnslog(100, f"W | rafthttp: lost the connection {number}") for number in range(40)]
+    assert read(capnslog(9900, SERVES), told, capnslog(200, START), *warnings).removed
+    assert not read(told, capnslog(200, START), capnslog(190, SERVES)).removed

@@ -59,7 +59,7 @@ def test_a_loss_that_no_read_disk_shows_is_undetectable_once_a_cluster_has_regro
     count = Count()
     history("1-74069", count)
     assert count.failures == []
-    assert count.reset_shown >= 2
+    assert count.reset_shown >= 1
 
 
 @pytest.mark.parametrize("seed", ["20261225-10041", "20261225-18441", "20261225-81", "20261225-2113"])

@@ -137,7 +137,7 @@ def etc(tmp_path):
     ],
 )
 def test_data_on_or_below_an_entry_of_fstab_that_is_not_mounted_is_absent(shell, point, data, is_absent, etc):
-    lines = ["/dev/a / ext4 defaults", f"# /dev/c {etc.parent} xfs", f"/dev/b {etc.parent}/{point} xfs nofail"]
+    lines = ["/dev/a / ext4 defaults", f"# /dev/c {etc.parent} xfs", f"LABEL=b {etc.parent}/{point} xfs nofail"]
     (etc / "fstab").write_text("\n".join(lines))
     mount = AbsentDisk(f"{etc.parent}/{point}".replace("\\040", " ").rstrip("/"), f"{etc}/fstab")
     assert absent_disk(shell, etc.parent / data, etc) == (mount if is_absent else None)
@@ -169,8 +169,15 @@ def test_an_absent_mount_says_whether_a_boot_mounts_it_and_when_the_files_below_
     (data / "member/snap").mkdir(parents=True)
     (data / "member/snap/db").touch()
     os.utime(data / "member/snap/db", (7, 7))
-    (etc / "fstab").write_text(f"/dev/b {data} ext4 {options} 0 0\n")
+    (etc / "fstab").write_text(f"LABEL=b {data} ext4 {options} 0 0\n")
     assert absent_disk(shell, data, etc) == AbsentDisk(str(data), f"{etc}/fstab", at_boot=at_boot, written=7)
+
+
+@pytest.mark.parametrize("shell", EACH_SHELL)
+@pytest.mark.parametrize(("device", "attached"), [("/dev/null", True), ("/dev/gone", False), ("nas:/etcd", None)])
+def test_an_absent_mount_says_whether_its_device_is_attached(shell, device, attached, etc):
+    (etc / "fstab").write_text(f"{device} {etc.parent}/data ext4 nofail 0 0\n")
+    assert absent_disk(shell, etc.parent / "data", etc).attached is attached
 
 
 @pytest.mark.parametrize(
@@ -184,7 +191,7 @@ def test_an_absent_mount_says_whether_a_boot_mounts_it_and_when_the_files_below_
         pytest.param(60, 9, "", False, True, id="start-unknown-and-noauto"),
     ],
 )
-def test_files_below_an_absent_mount_are_the_members_if_it_last_ran_on_them(
+def test_files_below_an_absent_mount_are_read_if_the_member_last_ran_on_them(
     written, revision, started, at_boot, is_own
 ):
     node = FakeFleet.broken(3).survey().node("n1")

@@ -93,6 +93,16 @@ is_enabled() {
   done
   return 1
 }
+# Prints nothing for a device that it cannot look for.
+is_attached() {
+  case $1 in
+  *[!A-Za-z0-9._/=:-]*) return 0 ;;
+  UUID=*) [ -d /dev/disk/by-uuid ] || return 0; set -- "/dev/disk/by-uuid/${1#UUID=}" ;;
+  /dev/*) ;;
+  *) return 0 ;;
+  esac
+  if [ -e "$1" ]; then echo 1; else echo 0; fi
+}
 # What is on a disk that is not there is unknown. Only a mount point that shares a name with the path is resolved, because
 # another may be a network share that hangs. An automount that has not mounted shows only as autofs.
 absent_disk() {
@@ -104,11 +114,11 @@ absent_disk() {
   for source in /etc/fstab /etc/systemd/system/*.mount /run/systemd/system/*.mount; do
     [ -f "$source" ] && [ -r "$source" ] || continue
     PATHS="$1/$2/$target/" awk '
-      FILENAME !~ /mount$/ { point = $1 ~ /^#/ ? "" : $2; gsub(/\\040/, " ", point) }
+      FILENAME !~ /mount$/ { device = $1; point = $1 ~ /^#/ ? "" : $2; gsub(/\\040/, " ", point) }
       { boot = ("," $4 ",") !~ /,noauto,/ || $4 ~ /x-systemd\.(automount|wanted-by|required-by)/ }
-      FILENAME ~ /mount$/ { point = $0; if (!sub(/^Where *= */, "", point)) next }
+      FILENAME ~ /mount$/ { device = "-"; point = $0; if (!sub(/^Where *= */, "", point)) next }
       { sub(/\/+$/, "", point); name = point; sub(/.*\//, "", name) }
-      point ~ /^\// && index(ENVIRON["PATHS"], "/" name "/") { print boot, point }' "$source" | while read -r boot point; do
+      point ~ /^\// && index(ENVIRON["PATHS"], "/" name "/") { print boot, device, point }' "$source" | while read -r boot device point; do
       resolved=$(readlink -f "$point") || resolved=$point
       case "//$1/ //$2/ //$target/" in *"//$point/"* | *"//$resolved/"*) ;; *) continue ;; esac
       M=$(octal "$resolved") awk '$5 == ENVIRON["M"] && !/ - autofs / { found = 1 } END { exit !found }' /proc/self/mountinfo &&
@@ -116,6 +126,7 @@ absent_disk() {
       case $source in *.mount) is_enabled "${source##*/}" || boot=0 ;; esac
       written=$(stat -c %Y "$2/member/snap/db" "$2/member/wal"/*.wal "$2"/*.wal 2>/dev/null | sort -n | tail -n 1)
       printf 'unmounted=%s\nunmounted-by=%s\nat-boot=%s\nwritten=%s\n' "$point" "$source" "$boot" "$written"
+      echo "attached=$(is_attached "$device")"
     done
   done
   [ -z "$target" ] || printf 'dangling=%s\ndangling-to=%s\n' "$(line "$link")" "$(line "$target")"

@@ -305,7 +305,8 @@ def unread_finding(survey: Survey, wish: RecoverOptions, survivor: str | None) -
 
 
 def _unread(node: NodeFacts) -> bool:
-    return node.accessible and _failed_read(node) is not None
+    lacks_disk = node.data is not None and node.data.absent is not None
+    return node.accessible and (lacks_disk or _failed_read(node) is not None)
 
 
 def _failed_read(node: NodeFacts) -> Problem | None:

@@ -6,6 +6,7 @@ import posixpath
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 
+from fleetrecover.cluster.replica import Replica
 from fleetrecover.commands.node_programs import PROGRAMS, Need
 from fleetrecover.diagnosis.advice import on_hosts, to_stop
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
@@ -65,7 +66,7 @@ def blind_host_finding(survey: Survey) -> Finding | None:
 NOT_MOUNTED = FindingType(
     UNMOUNTED,
     Severity.ERROR,
-    N_("{path} is not mounted on {hosts}, although {source} lists it. The data on that disk is unknown"),
+    N_("{path} is not mounted on {hosts}, although {source} lists it. The data on that disk is unknown{device}"),
     N_("run {commands}, then `{recover}`. If the disk is gone for good, remove it from {source}"),
     headline=True,
     waits=True,
@@ -78,12 +79,12 @@ _DANGLING_LINK = NOT_MOUNTED.variant(
 
 _OTHER_FILES_BELOW = NOT_MOUNTED.variant(
     N_(
-        "{path} is not mounted on {hosts}, although {source} lists it. The data on that disk is unknown. The "
-        "directory holds etcd files last written at {written}, which a mount would hide"
+        "{path} is not mounted on {hosts}, although {source} lists it. The data on that disk is unknown{device}. The "
+        "directory holds etcd files{revision}, last written at {written}, which a mount would hide"
     ),
     N_(
-        "if those files are the cluster's data, remove the mount from {source}. Otherwise run {commands}. Then run "
-        "`{recover}`"
+        "to use the disk, run {commands}, then `{recover}`. To keep the files in the directory instead, remove the "
+        "mount from {source}, then run `{recover}`"
     ),
 )
 
@@ -98,7 +99,20 @@ _UNUSED_MOUNT = FindingType(
     degrades=False,
 )
 
+_OPTIONAL_MOUNT = _UNUSED_MOUNT.variant(
+    N_("{source} on {hosts} lists a disk for {path} that is not mounted at boot, and was not read"),
+    N_("if etcd's data is on that disk, first run {commands}. Otherwise remove it from {source}"),
+)
+
 _MAY_HOLD_NEWER_DATA = NOT_MOUNTED.variant(_UNUSED_MOUNT.message, _UNUSED_MOUNT.advice)
+
+_DISK_GIVEN_UP = FindingType(
+    "disk-given-up",
+    Severity.WARNING,
+    N_("--survivor gives up the disk for {path} on {hosts}. The next boot can mount it over etcd's data"),
+    N_("remove {path} from {source} on {hosts} before the next boot, and do not mount it"),
+    waits=True,
+)
 
 
 def absent_disk_findings(survey: Survey) -> Iterator[Finding]:
@@ -107,20 +121,30 @@ def absent_disk_findings(survey: Survey) -> Iterator[Finding]:
         yield _absent_disk_finding(survey, disk, nodes)
 
 
+def _given_up_disk_findings(survey: Survey) -> Iterator[Finding]:
+    """Yield the disks that a run gives up, and that are still set to come at boot."""
+    for disk, nodes in _by_disk(survey.nodes, lambda data: data.unused_mount):
+        if disk.at_boot:
+            yield _disk_finding(_DISK_GIVEN_UP, disk, nodes)
+
+
 def _unused_mount_findings(survey: Survey) -> Iterator[Finding]:
     for disk, nodes in _by_disk(survey.nodes, lambda data: data.unused_mount):
-        yield _disk_finding(_UNUSED_MOUNT, disk, nodes)
+        if disk.at_boot:
+            continue
+        used = [node for node in nodes if node.healthy or (node.log is not None and not Replica.of(node).is_empty)]
+        if used:
+            yield _disk_finding(_UNUSED_MOUNT, disk, used)
+        if empty := [node for node in nodes if node not in used]:
+            yield _disk_finding(_OPTIONAL_MOUNT, disk, empty, _mount_commands(survey, disk, empty))
 
 
 def newer_disk_finding(survey: Survey, survivor: NodeFacts) -> Finding | None:
-    """Return a finding if a disk that its member runs without may hold writes that the survivor lacks."""
+    """Return a finding if a member runs without a disk that comes at boot, which may hold writes that the survivor lacks."""
     if any(survivor.open_keeps()):
         return None  # this was decided when the run began
-    committed = survivor.log.commit if survivor.log is not None else 0
     for disk, nodes in _by_disk(survey.nodes, lambda data: data.unused_mount):
-        # A disk that is mounted by hand is missing after each reboot, and etcd then starts on whatever is below it.
-        is_behind = any(node.log is None or node.log.last.index < committed for node in nodes)
-        if disk.at_boot or is_behind:
+        if disk.at_boot:
             return _disk_finding(_MAY_HOLD_NEWER_DATA, disk, nodes)
     return None
 
@@ -135,7 +159,7 @@ def _by_disk(
         disk = disk_of(node.data) if node.data is not None else None
         if disk is None:
             continue
-        setting = replace(disk, written=None)
+        setting = replace(disk, written=None, bypassed=False, attached=None)
         hosts.setdefault(setting, []).append(node)
         if disk.written is not None:
             writes[setting] = max(disk.written, writes.get(setting, 0))
@@ -151,27 +175,45 @@ def absent_disk_finding(survey: Survey, node: NodeFacts) -> Finding | None:
 
 def _absent_disk_finding(survey: Survey, disk: AbsentDisk, nodes: Sequence[NodeFacts]) -> Finding:
     if disk.is_link:
-        declared, stops, command = _DANGLING_LINK, [], manual.make_directory(disk.path)
-    else:
-        # A running etcd would go on writing below the mount point, where nobody sees its files.
-        stops = [to_stop(survey, node) for node in nodes if node.up]
-        declared = NOT_MOUNTED if disk.written is None else _OTHER_FILES_BELOW
-        command = manual.mount(disk.path)
-        if disk.source.endswith(".mount"):
-            command = manual.start_unit(posixpath.basename(disk.source))
-    lines = [*stops, *on_hosts(survey.fleet, [(node.host, command) for node in nodes])]
-    return _disk_finding(declared, disk, nodes, joined(_(" and "), (formatted("`{}`", line) for line in lines)))
+        lines = on_hosts(survey.fleet, [(node.host, manual.make_directory(disk.path)) for node in nodes])
+        return _disk_finding(_DANGLING_LINK, disk, nodes, _in_turn(lines))
+    declared = NOT_MOUNTED if disk.written is None else _OTHER_FILES_BELOW
+    return _disk_finding(declared, disk, nodes, _mount_commands(survey, disk, nodes))
+
+
+def _mount_commands(survey: Survey, disk: AbsentDisk, nodes: Sequence[NodeFacts]) -> str:
+    """Stop etcd first, even if it only keeps restarting. It would go on writing below the mount, where nobody sees its files."""
+    stops = [to_stop(survey, node) for node in nodes if node.living]
+    command = manual.mount(disk.path)
+    if disk.source.endswith(".mount"):
+        command = manual.start_unit(posixpath.basename(disk.source))
+    return _in_turn([*stops, *on_hosts(survey.fleet, [(node.host, command) for node in nodes])])
+
+
+def _in_turn(lines: Sequence[str]) -> str:
+    return joined(_(" and "), (formatted("`{}`", line) for line in lines))
 
 
 def _disk_finding(declared: FindingType, disk: AbsentDisk, nodes: Sequence[NodeFacts], commands: str = "") -> Finding:
+    revision = max(Replica.of(node).revision or 0 for node in nodes)
     return declared.on(
         nodes[0].name if len(nodes) == 1 else None,
         path=disk.path,
         source=disk.source,
         hosts=", ".join(node.name for node in nodes),
-        written=iso(disk.written) if disk.written is not None else "",
+        written=iso(disk.written) if disk.written is not None else _("an unknown time"),
+        revision=_(" at revision {revision:,}", revision=revision) if revision else "",
+        device=_describe_device(nodes),
         commands=commands,
     )
+
+
+def _describe_device(nodes: Sequence[NodeFacts]) -> str:
+    """Return the clause on whether a mount can work, or "" if that is unknown."""
+    attached = {node.name: node.data.absent.attached for node in nodes if node.data and node.data.absent}
+    if detached := [name for name, is_attached in attached.items() if is_attached is False]:
+        return _(", and its device is missing on {hosts}", hosts=", ".join(detached))
+    return _(", but its device is attached") if attached and all(attached.values()) else ""
 
 
 PROBE_FAILED = FindingType(
@@ -193,4 +235,10 @@ def failed_probe_findings(survey: Survey) -> Iterator[Finding]:
             yield PROBE_FAILED.on(node.name, problem=problem.message)
 
 
-RULES: tuple[Rule, ...] = (absent_disk_findings, _unused_mount_findings, program_findings, failed_probe_findings)
+RULES: tuple[Rule, ...] = (
+    absent_disk_findings,
+    _given_up_disk_findings,
+    _unused_mount_findings,
+    program_findings,
+    failed_probe_findings,
+)
