@@ -15,7 +15,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from fleetrecover.cluster.bumps import skipped
-from fleetrecover.cluster.replica import By, Comparison, Order, Replica, compare
+from fleetrecover.cluster.options import Remedy
+from fleetrecover.cluster.replica import EMPTY_REVISION, By, Comparison, Order, Replica, compare
 from fleetrecover.cluster.run_data import adopted, moves
 from fleetrecover.cluster.runs import Run, run_of, runs_of
 from fleetrecover.etcd.log import Log
@@ -58,9 +59,10 @@ def ahead_of_serving(survey: Survey, run: str, *, originals_only: bool = False) 
         if originals_only and not is_original(data):
             continue
         found = _compare_backup(survey, run, data)
-        if found.order is Order.UNKNOWN:
-            unknown.append(formatted("{}: {}: {}", node.name, data.part, found.reason))
-        elif (found.revisions, found.entries) > (best.revisions, best.entries):
+        reason = found.reason if found.order is Order.UNKNOWN else _why_keys_may_be_its_own(survey, run, data, found)
+        if reason or found.order is Order.UNKNOWN:
+            unknown.append(formatted("{}: {}: {}", node.name, data.part, reason))
+        if (found.revisions, found.entries) > (best.revisions, best.entries):
             best = BackupLead(
                 found.revisions, found.entries, _("{subject} on {hosts}", subject=data.part, hosts=node.name)
             )
@@ -90,6 +92,98 @@ def _compare_backup(survey: Survey, run: str, data: KeptData) -> Comparison:
     )
 
 
+def _why_keys_may_be_its_own(survey: Survey, run: str, data: KeptData, lead: Comparison) -> str:
+    """Return why a backup's keys do not bear out `lead`, which compares positions only; empty if they do."""
+    if data.contradicted and not lead.ahead:
+        return _("it has writes that the running cluster never had")
+    is_matched = data.unmatched == 0 and not _has_unapplied_writes(data)
+    # Clients overwrite and delete keys, and a compaction leaves no trace of that. So other keys are to be expected in a
+    # backup that the cluster descends from. test_keys_that_clients_changed_after_a_recovery_do_not_block_clean
+    if is_matched or not survey.serving or _is_in_line(survey, run, data):
+        return ""
+    if not data.unmatched:
+        return _("it may have missed a recovery, and its latest writes could not be found in the running cluster")
+    return ngettext(
+        "it may have missed a recovery, and has at least {count:,} key that the running cluster lacks or has with another "
+        "value",
+        "it may have missed a recovery, and has at least {count:,} keys that the running cluster lacks or has with other "
+        "values",
+        data.unmatched,
+        count=data.unmatched,
+    )
+
+
+def _has_unapplied_writes(data: KeptData) -> bool:
+    """Return whether the backup's WAL has client writes that its database does not show."""
+    return data.applied is not None and (data.written or 0) > data.applied
+
+
+@dataclass(frozen=True)
+class _Ancestor:
+    """A state from which the serving cluster is known to descend. `index` and `term` are 0 if they are unknown."""
+
+    revision: int
+    index: int
+    term: int
+    voters: frozenset[int]
+
+
+def _is_in_line(survey: Survey, run: str, data: KeptData) -> bool:
+    """Return whether no recovery separates a backup from the state with which its position is compared.
+
+    The record of such a recovery may have been cleaned, and one that was made by hand has none. But each leaves a mark.
+    """
+    ancestor = _ancestor_for(survey, run, data)
+    if ancestor is None:
+        return False
+    # Every revision takes a log entry, unless it was raised.
+    entries = (ancestor.index or max(status.commit for status in survey.serving)) - (data.applied or data.commit or 0)
+    was_raised = data.revision is not None and ancestor.revision - data.revision > max(0, entries)
+    was_reseeded = data.term is not None and ancestor.term - data.term >= MARGIN
+    lost_quorum = len(data.voters - ancestor.voters) > len(data.voters) // 2
+    return not (was_raised or was_reseeded or lost_quorum)
+
+
+def _ancestor_for(survey: Survey, run: str, data: KeptData) -> _Ancestor | None:
+    """Return the earliest recorded state that can vouch for a backup, or else the serving cluster. None if none can."""
+    itself = _Ancestor(data.revision or 0, data.applied or 0, data.term or 0, data.voters)
+    cluster = survey.serving[0].cluster_id if data.cluster_id is None else data.cluster_id
+    forks = fork_points(survey, cluster)
+    if _removed_by_undo(data) and any(fork.run == run for fork in forks):
+        return itself  # it began at this run's reset, and its lead is counted from there
+    inherited = _inherited_by_serving(survey)
+    if cluster == survey.serving[0].cluster_id:
+        voters, (revision, index) = next(iter(inherited.items()))
+        latest = _Ancestor(revision, index, max(status.raft_term for status in survey.serving), voters)
+        forks = tuple(fork for fork in forks if fork._separates(run, data))
+    elif data.voters in inherited:
+        latest = _Ancestor(*inherited[data.voters], 0, data.voters)
+        forks = tuple(fork for fork in forks if fork._separates(run, data) and fork.revision < latest.revision)
+        if any((data.revision or 0) > fork.revision for fork in forks):
+            return None  # a lead across a restore is counted from the snapshot, which hides this one
+    else:
+        return itself  # a restore created its cluster, and its lead is counted from that start
+    return _ancestor_at(survey, run, data, forks[0], latest.voters) if forks else latest
+
+
+def _ancestor_at(survey: Survey, run: str, data: KeptData, fork: ForkPoint, voters: frozenset[int]) -> _Ancestor | None:
+    """Return the data that a reset started from, if its record can vouch for a backup. `voters` are those after it."""
+    index = fork.index
+    if fork.run == run:
+        survivor = run_of(survey, run).survivor
+        for node, source in backups_of(survey, run):
+            if node.name == survivor and is_original(source):
+                index, voters = index or source.index or 0, source.voters or voters
+        if index and _has_unapplied_writes(data) and min(data.written or 0, data.commit or 0) > index > fork.index:
+            return None  # only its WAL is ahead, and the record has no index to count that from
+    elif fork.run < run:
+        # Only a repair can be cleaned before an older run. Any other must not rely on a record that goes first.
+        if run_of(survey, run).kind != Remedy.REPAIR or (_has_unapplied_writes(data) and not index):
+            return None
+        voters = data.voters if fork.survivor in data.voters else voters
+    return _Ancestor(fork.revision, index, fork.ended, voters)
+
+
 def _own_bump(survey: Survey, run: str, data: KeptData) -> int:
     """Return by how much the run had raised the revision of data that its undo took out."""
     proofs = (run_dir.reset_at for node in survey.nodes if (run_dir := node.keep(run)) is not None)
@@ -109,10 +203,7 @@ def _shared_history(survey: Survey, run: str, data: KeptData) -> Replica | Compa
     revision = max(status.revision for status in serving)
     commit = max(status.commit for status in serving)
     for fork in forks:
-        # A member that came back after a reseed is still in a term from before it.
-        missed_reseed = 0 < (term or 0) < fork.term
-        after_backup = fork.run > run or missed_reseed or (fork.run == run and not _left_by_join(data))
-        if fork is own or (fork.stands and after_backup):
+        if fork is own or fork._separates(run, replace(data, term=term)):
             if fork.lacks(term):
                 reason = _(
                     "run {run} recovered from another member, and this data had advanced without that member",
@@ -187,7 +278,7 @@ class ForkPoint:
     """The position from which a run has reset a cluster. `index`, `ended` and `term` are 0 if they were not recorded.
 
     `ended` is the last term of the survivor's log, and `term` the first one of the new log. `stands`: the reset was not
-    undone. `began` is in seconds since the epoch.
+    undone. `began` is in seconds since the epoch. `survivor` is a member id, and `bump` what the run added to the revision.
     """
 
     run: str
@@ -198,6 +289,16 @@ class ForkPoint:
     term: int
     stands: bool
     began: float | None
+    survivor: int = 0
+    bump: int = 0
+
+    def _separates(self, run: str, data: KeptData) -> bool:
+        """Return whether this reset stands between the serving cluster and a backup that `run` made."""
+        # A member that came back after an earlier run is still in a term, or at a revision, from before it.
+        has_old_term = 0 < (data.term or 0) < max(self.term, self.ended + 1)
+        has_old_revision = bool(self.bump) and EMPTY_REVISION < (data.revision or 0) < self.revision + self.bump
+        is_later = self.run > run or (self.run == run and not _left_by_join(data))
+        return self.stands and (is_later or has_old_term or has_old_revision)
 
     def lacks(self, term: int | None) -> bool:
         """Return whether a write in that term is missing from the reset, because it came after the survivor's last term."""
@@ -219,7 +320,7 @@ def fork_points(survey: Survey, cluster: int | None) -> tuple[ForkPoint, ...]:
             stands = not (keep.undone or keep.undoing)
             began = seconds(keep.pin.started) if keep.pin is not None else None
             where = (proof.revision, proof.index, proof.ended, proof.term)
-            found[keep.run] = ForkPoint(keep.run, proof.cluster_id, *where, stands, began)
+            found[keep.run] = ForkPoint(keep.run, proof.cluster_id, *where, stands, began, proof.member_id, proof.bump)
     return tuple(found[run] for run in sorted(found))
 
 

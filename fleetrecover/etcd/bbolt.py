@@ -563,16 +563,47 @@ def writes_plan(source: str, first: bytes = b"", last: bytes = b"\xff") -> Plan[
     The result maps each 17-byte revision to a digest. A revision's content is the same on every member until it is
     compacted, so concurrent writes by etcd can make entries missing, but not wrong.
     """
+    rows = yield from _rows_plan(source, first, last)
+    return {key[:17]: hashlib.sha256(key + value).digest() for key, value in rows}
+
+
+def _rows_plan(source: str, first: bytes, last: bytes) -> Plan[list[tuple[bytes, bytes]]]:
+    """Plan a read of the last rows of the bucket `key` between two of its keys, oldest first."""
     tree = _Tree((yield from _metas(source)), source)
     root = yield from tree.contents(_Bucket(tree.meta.root))
     buckets = [tree.bucket(value) for _, name, value in root if name == b"key"]
     pages = (yield from tree.leaves_between(buckets[0], first, last, _LAST_PAGES)) if buckets else []
-    return {
-        key[:17]: hashlib.sha256(key + value).digest()
+    return [
+        (key, value)
         for page in pages
         for _, key, value in tree.pairs(page)
         if len(key) in (17, 18) and key[8:9] == b"_" and first <= key[:17] <= last
-    }
+    ]
+
+
+@dataclass(frozen=True)
+class _Write:
+    """One stored version of a key. `value` is None for its deletion."""
+
+    key: bytes
+    revision: int
+    value: bytes | None
+
+
+def _latest_writes(read: ReadPages, source: str) -> Iterator[list[_Write]]:
+    """Yield all stored writes, the latest first, a few pages at a time. Raises FormatError."""
+    last = b"\xff"
+    while rows := drive(_rows_plan(source, b"", last), read):
+        yield [_write(position, row, source) for position, row in reversed(rows)]
+        earliest = int.from_bytes(rows[0][0][:17], "big")
+        last = (earliest - 1).to_bytes(17, "big")
+
+
+def _write(position: bytes, row: bytes, source: str) -> _Write:
+    """Parse a row of the bucket `key`, which is mvccpb.KeyValue {1 key, 5 value, …}."""
+    found = {field.number: field for field in protobuf.fields(row, source=source)}
+    value = None if len(position) == 18 else protobuf.content(found, 5)
+    return _Write(protobuf.content(found, 1), int.from_bytes(position[:8], "big"), value)
 
 
 def buckets_plan(*names: bytes) -> Plan[dict[bytes, dict[bytes, bytes]]]:

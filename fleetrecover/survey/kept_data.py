@@ -9,9 +9,11 @@ from dataclasses import replace
 from itertools import cycle
 
 from fleetrecover.cluster.lineage import last_written_term
+from fleetrecover.cluster.losses import Effect, classify
 from fleetrecover.commands import evidence, probes
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.errors import InputError, RemoteError
+from fleetrecover.etcd import bbolt
 from fleetrecover.etcd.history import encode_row, revision_key
 from fleetrecover.facts import RESEED, KeptData, NodeFacts, RunDir, Survey
 from fleetrecover.language import joined
@@ -19,11 +21,13 @@ from fleetrecover.model import Host, Transport
 from fleetrecover.remote import fan_out
 from fleetrecover.survey.live import RunningMember
 from fleetrecover.survey.live_file import unless_written
-from fleetrecover.survey.reader import NodeReader, never_written, read_last_writes, read_remote_db
+from fleetrecover.survey.reader import NodeReader, never_written, read_last_writes, read_remote_db, remote_pages
 from fleetrecover.survey.wal import read_remote_log
 
 Writes = Mapping[bytes, bytes]
 """A digest of the write at each of the latest revisions, keyed by etcd's encoding of the revision."""
+_PAGE_GROUPS = 64
+"""How many times a backup's next latest pages are read in search of a write that the live cluster has too."""
 
 
 def look_at_kept(survey: Survey, transport: Transport, run: str) -> Survey:
@@ -45,13 +49,57 @@ def look_at_kept(survey: Survey, transport: Transport, run: str) -> Survey:
     found = fan_out([node.host for node in wanted.values()], one)
     known = [writes for parts in found.values() if isinstance(parts, list) for _, writes in parts if writes]
     served = _served(survey, transport, known) if known else {}
-    looked = {
-        name: (KeptData("?", problem=parts.message),)
-        if isinstance(parts, RemoteError)
-        else tuple(replace(data, differs=_first_difference(writes, served)) for data, writes in parts)
-        for name, parts in found.items()
-    }
+
+    def compared(name: str, data: KeptData, writes: Writes) -> KeptData:
+        data = replace(data, differs=_first_difference(writes, served))
+        if data.differs is not None or data.revision is None or not survey.healthy:
+            return replace(data, unmatched=None)
+        if writes and max(writes) in served:
+            return data  # the cluster has its very last write, so it has had all the earlier ones
+        member = RunningMember(survey, transport, survey.healthy[0])
+        return _with_unmatched_keys(data, NodeReader(wanted[name].host, transport), member)
+
+    looked: dict[str, tuple[KeptData, ...]] = {}
+    for name, parts in found.items():
+        if isinstance(parts, RemoteError):
+            looked[name] = (KeptData("?", problem=parts.message),)
+        else:
+            looked[name] = tuple(compared(name, data, writes) for data, writes in parts)
     return _looked(survey, run, looked)
+
+
+def _with_unmatched_keys(data: KeptData, reader: NodeReader, member: RunningMember) -> KeptData:
+    """Look a backup's keys up in the live cluster, the latest first, until one was written there by the same write.
+
+    The two share their history up to that write, so a key that differs from then on may be the backup's own.
+    """
+    path = posixpath.join(data.part, "member", "snap", "db")
+    seen: set[bytes] = set()
+    unmatched, contradicted = 0, False
+    try:
+        for number, writes in enumerate(bbolt._latest_writes(remote_pages(reader, path), path)):
+            if unmatched:
+                break  # older pages could only raise the count
+            if number == _PAGE_GROUPS:
+                return replace(data, unmatched=None)
+            at = data.revision if data.revision and member.has_revision(data.revision) else 0
+            live = dict(member.stored({write.key for write in writes} - seen, revision=at))
+            for write in writes:
+                if write.key in seen:
+                    continue
+                seen.add(write.key)
+                theirs = live.get(write.key)
+                is_equal = write.value == (theirs.value if theirs else None)
+                if is_equal and theirs and theirs.revision == write.revision:
+                    return replace(data, unmatched=unmatched, contradicted=contradicted)
+                if is_equal or classify(write.key, Effect.REMOVED) is None:  # nobody misses a heartbeat
+                    continue
+                unmatched += 1
+                # No later write explains a difference at the backup's own revision, or a version that is not newer.
+                contradicted |= bool(at) or (theirs is not None and theirs.revision <= write.revision)
+    except (InputError, RemoteError):
+        return replace(data, unmatched=None)
+    return replace(data, unmatched=unmatched, contradicted=contradicted)
 
 
 def _served(survey: Survey, transport: Transport, known: Sequence[Writes]) -> Writes:
@@ -177,7 +225,9 @@ def _read(
     database = _database(files)
     try:
         if database is not None:
-            found = replace(found, revision=read_remote_db(reader, database).revision)
+            db = read_remote_db(reader, database)
+            voters = found.voters or frozenset(each.id for each in db.members if not each.learner)
+            found = replace(found, revision=db.revision, applied=db.consistent_index, voters=voters)
             if found.cluster_id in serving:
                 writes = read_last_writes(reader, database.path)
     except InputError as error:

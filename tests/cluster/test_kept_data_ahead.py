@@ -14,7 +14,7 @@ from fleetrecover.etcd.log import Log
 from fleetrecover.facts import KeptData, NodeFacts, RunDir
 from tests.cluster.builders import FIRST_RUN, FORK_PROOF, NEW_TERM, SECOND_RUN, finished_run_dir
 from tests.fakes.logs import log
-from tests.fakes.surveys import node, status, survey
+from tests.fakes.surveys import members, node, status, survey
 
 LATER = replace(FORK_PROOF, revision=50, index=60, ended=NEW_TERM, term=2 * NEW_TERM)
 
@@ -238,6 +238,59 @@ def test_the_part_that_is_furthest_ahead_is_named() -> None:
     found = ahead_of_serving(seen, FIRST_RUN)
     assert (found.count, found.where) == (4, "/k/withdrawn on etcd2")
     assert ahead_of_serving(seen, FIRST_RUN, originals_only=True).where == "/k/original on etcd2"
+
+
+RAISED = 6_289_710_000_000
+RESET_PROOF = replace(FORK_PROOF, term=0, index=0, bump=RAISED)
+VOTERS = frozenset({1, 2, 3})
+
+
+def returned(by: NodeFacts, *others: RunDir, kind: str = "repair", **more: Any) -> BackupLead:
+    """Of the data of a member that a later run has replaced."""
+    found = data(**({"voters": VOTERS, "applied": 30} | more))
+    return beyond(found, *others, run=SECOND_RUN, by=by, mine=finished_run_dir(SECOND_RUN, None, kind=kind))
+
+
+def live(*ids: int, term: int = 5, revision: int = 100) -> NodeFacts:
+    return replace(serves(term, revision=revision), members=members(*ids))
+
+
+@pytest.mark.parametrize("bump", [RAISED, 0])
+def test_the_backup_of_a_member_that_missed_a_lone_reset_is_counted_from_that_reset(bump: int) -> None:
+    reset, by = finished_run_dir(FIRST_RUN, replace(RESET_PROOF, bump=bump)), live(1, 7, revision=bump + 100)
+    assert count(returned(by, reset, revision=25, unmatched=5)) == (5, 0)
+    assert count(returned(by, reset, unmatched=5)) == (0, 0)
+    assert count(returned(by, reset, revision=bump + 50, term=5, voters=frozenset({1, 7}))) == (0, 0)
+
+
+@pytest.mark.parametrize(
+    "by",
+    [live(1, 2, 7, revision=RAISED), live(1, 2, 7, term=NEW_TERM), live(1, 7, 8)],
+    ids=["raised revision", "reseeded", "quorum replaced"],
+)
+def test_after_an_unrecorded_recovery_only_the_keys_clear_a_backup(by: NodeFacts) -> None:
+    assert count(returned(by)) == (0, 0)
+    assert "at least 5 keys that the running cluster lacks" in returned(by, unmatched=5).unknown[0]
+    assert "could not be found" in returned(by, unmatched=None).unknown[0]
+    assert "could not be found" in returned(by, applied=29).unknown[0], "its last write is only in its WAL"
+
+
+def test_keys_that_clients_changed_after_a_recovery_do_not_block_clean() -> None:
+    assert count(returned(live(1, 2, 7), unmatched=5, applied=29)) == (0, 0)
+    source = replace(finished_run_dir(FIRST_RUN, RESET_PROOF), kept=(data(voters=VOTERS, applied=30, unmatched=5),))
+    behind = replace(source, kept=(data(voters=VOTERS, revision=15, applied=24, written=24, unmatched=5),))
+    seen = survey(replace(live(1, 7, 8, revision=RAISED + 100), keeps=(source,)), node(2, keeps=(behind,)))
+    assert count(ahead_of_serving(seen, FIRST_RUN)) == (0, 0)
+
+
+def test_a_write_that_the_cluster_never_had_outweighs_the_positions() -> None:
+    assert "never had" in returned(live(1, 2, 7), unmatched=1, contradicted=True).unknown[0]
+
+
+def test_a_record_that_is_cleaned_first_does_not_vouch_for_a_backup() -> None:
+    """Otherwise `clean --finished` would accept a loss up front, and refuse it after the older run is gone."""
+    reset, by = finished_run_dir(FIRST_RUN, RESET_PROOF), live(1, 7, revision=RAISED + 100)
+    assert returned(by, reset, kind="start", unmatched=5).unknown
 
 
 EMPTY = RunDir(FIRST_RUN, "/k", finished_run_dir(FIRST_RUN).pin, finished=True)

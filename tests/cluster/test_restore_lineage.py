@@ -40,6 +40,17 @@ def kept(
     return replace(RunDir(run, f"/d/{run}", pin, finished=True, kept=(data,)), **more)  # type: ignore[arg-type]
 
 
+def test_a_snapshots_raised_revision_does_not_clear_a_backup_with_other_keys() -> None:
+    def unknown(note: Restored, unmatched: int) -> tuple[str, ...]:
+        run_dir = kept("r1", note, OLD, 45, 55)
+        run_dir = replace(run_dir, kept=(replace(run_dir.kept[0], unmatched=unmatched),))
+        return ahead_of_serving(serving(FIRST, note.revision + BUMP, run_dir), "r1").unknown
+
+    raised = replace(ONE, revision=10**12)
+    assert (unknown(ONE, 3), unknown(raised, 0)) == ((), ())
+    assert "at least 3 keys" in unknown(raised, 3)[0]
+
+
 def serving(cluster: int, revision: int, *keeps: RunDir) -> Survey:
     said = replace(surveys.status(VOTERS[cluster][0], healthy=True), cluster_id=cluster, revision=revision, commit=99)
     return survey(surveys.node(1, status=said, members=members(*VOTERS[cluster]), keeps=keeps))

@@ -10,21 +10,25 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.cluster.lineage import ahead_of_serving
+from fleetrecover.commands.history import StoredKey
 from fleetrecover.errors import FleetRecoverError, OddAnswer, Refused
+from fleetrecover.etcd.history import encode_row
 from fleetrecover.facts import KeptData, NodeFacts, RunDir, Survey
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.planning.clean import AcceptedLoss, check_kept
 from fleetrecover.survey.kept_data import look_at_kept
+from fleetrecover.survey.live import RunningMember
 from tests.etcd.writers import DbWriter, revision
 from tests.fakes.nodes import CLUSTER
-from tests.fakes.surveys import node, status, survey
+from tests.fakes.surveys import members, node, status, survey
 from tests.flows.builders import ORIGINAL_WAL, RUN, LocalShell, write_member_dir
 
 WRITES = {number: b"value %d" % number for number in range(2, 12)}
 
 
 def database(writes: Mapping[int, bytes]) -> bytes:
-    return DbWriter().build({b"key": {revision(n): value for n, value in writes.items()}, b"meta": {}})
+    rows = {revision(n): encode_row(b"k%d" % n, n, n, 1, value, 0) for n, value in writes.items()}
+    return DbWriter().build({b"key": rows, b"meta": {}})
 
 
 def served_from(place: Path, there: NodeFacts) -> NodeFacts:
@@ -38,6 +42,7 @@ class Fleet:
 
     def __init__(self, place: Path) -> None:
         self.serving, self.keep = place / "n1" / "member", place / "n2.fleetrecover" / RUN
+        self.live: dict[bytes, StoredKey] = {}
         self.kept = self.keep / "original" / "member"
         for member in (self.serving, self.kept):
             write_member_dir(member, ORIGINAL_WAL)
@@ -48,7 +53,7 @@ class Fleet:
 
     def look(self, *more: NodeFacts, cluster: int = CLUSTER, transport: LocalShell | None = None) -> Survey:
         said = replace(status(1, healthy=True, leader=1, commit=99), revision=11, cluster_id=cluster)
-        serves = served_from(self.serving.parent, node(1, None, status=said))
+        serves = served_from(self.serving.parent, node(1, None, status=said, members=members(1, 2, 3)))
         keeps = (RunDir(RUN, str(self.keep), None, original=True),)
         return look_at_kept(survey(serves, *more, node(2, None, keeps=keeps)), transport or LocalShell(), RUN)  # type: ignore[arg-type]
 
@@ -63,8 +68,38 @@ class Fleet:
 
 
 @pytest.fixture
-def fleet(tmp_path: Path) -> Fleet:
-    return Fleet(tmp_path)
+def fleet(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Fleet:
+    made = Fleet(tmp_path)
+    monkeypatch.setattr(RunningMember, "has_revision", lambda *_: False)
+    monkeypatch.setattr(
+        RunningMember, "stored", lambda _, keys, revision: [(key, made.live[key]) for key in keys if key in made.live]
+    )
+    return made
+
+
+def test_a_backups_keys_are_looked_up_back_to_the_last_write_that_the_cluster_has_too(fleet: Fleet) -> None:
+    def compared(**live: StoredKey) -> tuple[int | None, bool]:
+        fleet.live = {key.encode(): stored for key, stored in live.items()}
+        [data] = fleet.data(fleet.look())
+        return data.unmatched, data.contradicted
+
+    fleet.write(fleet.serving, {30: b"since"})
+    shared = StoredKey(WRITES[8], 1, 8)
+    assert compared(k8=shared) == (3, False)
+    assert compared(k8=shared, k9=StoredKey(WRITES[9], 1, 40)) == (2, False), "it was written again"
+    assert compared(k8=shared, k9=StoredKey(b"newer", 2, 40)) == (3, False)
+    assert compared(k8=shared, k9=StoredKey(b"older", 1, 5)) == (3, True)
+    assert compared(k8=StoredKey(b"of others", 1, 8)) == (10, True)
+
+
+def test_heartbeats_on_many_pages_do_not_hide_the_keys_before_them(fleet: Fleet) -> None:
+    lease = b"/registry/leases/kube-system/scheduler"
+    rows = {revision(n): encode_row(lease, 12, n, n, b"x" * 1000, 0) for n in range(12, 300)}
+    rows |= {revision(n): encode_row(b"k%d" % n, n, n, 1, value, 0) for n, value in WRITES.items()}
+    (fleet.kept / "snap" / "db").write_bytes(DbWriter().build({b"key": dict(sorted(rows.items())), b"meta": {}}))
+    fleet.write(fleet.serving, {400: b"since"})
+    fleet.live = {b"k10": StoredKey(WRITES[10], 1, 10)}
+    assert [data.unmatched for data in fleet.data(fleet.look())] == [1]
 
 
 def test_a_backup_contained_in_the_live_data_may_be_cleaned(fleet: Fleet) -> None:

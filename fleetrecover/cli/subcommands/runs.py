@@ -139,13 +139,13 @@ def _closed(fleet: Any, transport: Any, accepted: Any) -> list[str]:
     """Return the closed runs. Raises Refused before any is offered if one of several has a loss that was not accepted."""
     from fleetrecover.cluster.runs import closed_runs
     from fleetrecover.diagnosis.advice import refuse_without_rights
-    from fleetrecover.planning.clean import check_all_kept
+    from fleetrecover.planning.clean import _in_cleaning_order, check_all_kept
     from fleetrecover.survey.collect import take_survey
     from fleetrecover.survey.kept_data import look_at_kept
 
     survey = take_survey(fleet, transport)
     refuse_without_rights(survey.nodes, _("nothing was removed"))
-    runs = list(closed_runs(survey))
+    runs = _in_cleaning_order(survey, closed_runs(survey))
     if len(runs) > 1 and survey.healthy:
         for run in runs:
             survey = look_at_kept(survey, transport, run)

@@ -1,0 +1,65 @@
+"""`clean` on real hosts, where the backups are compared with a cluster whose clients have gone on writing."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.e2e.conftest import Fleet
+
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
+
+
+@pytest.mark.parametrize("extra", [0, 20], ids=["nothing of its own", "keys of its own"])
+def test_a_returned_members_backup_is_judged_by_its_keys_once_the_reset_is_cleaned(fleet: Fleet, extra: int) -> None:
+    lab, tool = fleet(3, "3.4.23")
+    yes = ("--yes", lab.name)
+    lab.client().fill("/shared/", 30)
+    lab.shell("etcd1", "docker stop etcd")
+    lab.wait_healthy(["etcd2", "etcd3"])
+    for number in range(extra):
+        lab.client().put(f"/own/{number}", "x", "etcd2")
+    for name in ("etcd2", "etcd3"):
+        lab.shell(name, "docker stop -t 3 etcd")
+    lab.power_off("etcd2", "etcd3")
+    reset = tool.run("recover", "--dead", "etcd2,etcd3", "--method", "reset", *yes, "--json")
+    assert reset.code == 10, reset.err
+    lab.client().fill("/later/", 30, host="etcd1")
+    lab.power_on("etcd2", "etcd3")
+    repair = tool.run("recover", *(["--survivor", "etcd1"] if extra else []), *yes, "--json")
+    assert repair.code == 0, repair.err
+    if extra:
+        both = tool.run("clean", "--finished", *yes)
+        assert both.code == 20 and "is 20 revisions ahead" in " ".join(both.err.split()), both.err
+    first = tool.run("clean", reset.document["run"], *yes)
+    assert first.code == 0, first.err
+    second = tool.run("clean", repair.document["run"], *yes)
+    assert second.code == (20 if extra else 0), second.err
+    if extra:
+        assert "at least 20 keys" in " ".join(second.err.split())
+        assert "original" in lab.shell("etcd2", "ls /var/lib/etcd.fleetrecover/*")
+        assert tool.run("clean", repair.document["run"], "--accept-loss", "unknown", *yes).code == 0
+
+
+@pytest.mark.parametrize("command", ["reset", "reseed", "repair", "restore"])
+def test_clean_needs_no_option_after_clients_have_deleted_the_backups_keys(fleet: Fleet, command: str) -> None:
+    lab, tool = fleet(3, "3.4.23")
+    yes = ("--yes", lab.name)
+    lab.client().fill("/old/", 30)
+    if command == "restore":
+        saved = tool.run("snapshot", "save", "before")
+        assert saved.code == 0, saved.err
+        ran = tool.run("snapshot", "restore", "before", *yes)
+    elif command == "repair":
+        lab.shell("etcd3", "docker stop etcd; rm /var/lib/etcd/member/wal/*.wal")
+        ran = tool.run("recover", *yes)
+    else:
+        lab.kill_etcd("etcd2", "etcd3")
+        lab.wipe("etcd2")
+        lab.wipe("etcd3")
+        ran = tool.run("recover", "--method", command, *yes)
+    assert ran.code == 0, ran.err
+    lab.client().delete("/old/")
+    lab.client().put("/new", "x")
+    lab.client().compact()
+    cleaned = tool.run("clean", "--finished", *yes)
+    assert cleaned.code == 0 and "Deleted the backups" in cleaned.out, cleaned.err
