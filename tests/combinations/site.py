@@ -125,7 +125,13 @@ def _megabytes(row: Row) -> int:
 
 
 def _enable_authentication(lab: Lab) -> str:
-    for line in (f"user add root:{ETCD_PASSWORD}", "role add root", "user grant-role root root", "auth enable"):
+    lines = [f"user add root:{ETCD_PASSWORD}", "role add root", "user grant-role root root"]
+    if lab.version.startswith(
+        "3.2"
+    ):  # it takes a certificate's name for the user, even from a client that has logged in
+        for spec in lab.state.hosts:
+            lines += [f"user add {spec.certificate}:unused", f"user grant-role {spec.certificate} root"]
+    for line in (*lines, "auth enable"):
         done = lab.etcdctl("etcd1", *line.split())
         assert done.returncode == 0, done.stderr
     return ETCD_PASSWORD

@@ -82,11 +82,8 @@ class Life:
     def deletion(self) -> None:
         self.type("snapshot save nightly", 0)
         with self.witness.connect("etcd1") as etcd:
-            for key in reversed(objects("shop")):
+            for key in objects("shop"):
                 etcd.ask("kv/deleterange", **span(key))
-        if self.row.etcd.startswith("3.2"):
-            assert "3.4" in self.type("undelete --namespace shop", 20).err
-            return
         self.type("undelete --namespace shop", 0)
         assert self.objects() == objects("shop")
 

@@ -31,8 +31,8 @@ from tests.e2e.tool import Ran, Tool
 
 PREFIX = "/witness/"
 _KEY = re.compile(rb"/witness/\d{8}")
-PAUSE = 0.2
-"""Seconds between two writes through one member."""
+WRITES_A_SECOND = 10
+"""Through all members together."""
 PATIENCE = 120.0
 """Seconds for what must happen. Only a failing test waits that long."""
 
@@ -55,7 +55,7 @@ class Gateway:
     def ask(self, path: str, **body) -> dict:
         if self._password and not self._login:
             token = self._post("auth/authenticate", {"name": "root", "password": self._password})["token"]
-            self._login = {"Authorization": token, "Grpc-Metadata-Token": token}  # 3.2 knows only the second
+            self._login = {"Authorization": token}
         return self._post(path, body)
 
     def put(self, key: str, value: str) -> int:
@@ -154,7 +154,7 @@ class Witness:
 
     def _keep_writing(self, host: str) -> None:
         with self.connect(host, self.election) as gateway:
-            while not self._stop.wait(PAUSE):
+            while not self._stop.wait(len(self.hosts) / WRITES_A_SECOND):
                 with suppress(Unavailable):
                     self._write(gateway, host)
 
