@@ -76,6 +76,8 @@ SESSION_PAUSES = (0.02, 0.05, 0.1, 0.2, 0.4, 0.8)
 """Pauses before a refused session is requested again. A server with a low MaxSessions frees one when another closes."""
 RECONNECT = Tries(attempts=100, total=300.0, first=1.0, longest=5.0)
 """Waiting for a host that is lost during a run, long enough for a reboot."""
+LOST_HOST = 30.0
+"""Replaces RECONNECT while the cluster takes no writes, if the run can safely continue without the host."""
 READ = Tries(attempts=3, total=60.0, first=0.5, longest=5.0)
 """A read from a node that was unreachable, or whose connection dropped."""
 LOOK = Tries(attempts=3, total=60.0, first=0.5, longest=2.0)
@@ -103,6 +105,8 @@ TOOL = 60.0
 """Finding an image's restore tool, such as etcdutl."""
 PORT = 2
 """One connection to a peer's port."""
+PEER_LISTEN = 8
+"""How long a joiner listens on its peer port, until each member has connected, before it is added."""
 PORTS = 10.0
 """Added to PORT for the command that tries all peer ports in parallel."""
 

@@ -16,7 +16,7 @@ These are the limits that can end a command, generated from `fleetrecover/limits
 have the internal ones. A larger [`connect_timeout`](ssh.md#slow-and-silent-hosts) lengthens the timeouts for nodes in proportion.
 """
 SHOWN = {
-    limits: "CONNECT SESSION AGENT NO_SIGN RECONNECT SEGMENT HASH STOP_GRACE COPY BYTES_A_SECOND LINE S3_SILENCE HEALTHY "
+    limits: "CONNECT SESSION AGENT NO_SIGN RECONNECT LOST_HOST SEGMENT HASH STOP_GRACE COPY BYTES_A_SECOND LINE S3_SILENCE HEALTHY "
     "QUARANTINE TRIAL AT_WORK JOINED MEMBER PROMOTE WATCH PAUSE_SILENCE",
     bounds: "ANSWER NOISE LOG COMPARED_DATABASE LOSS_NAMES DELETED_KEYS INVENTORY_FILE SOURCE_FILE SAVED_FILE FILE_DEPTH "
     "FILE_YAML_VALUES",

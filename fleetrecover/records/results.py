@@ -67,6 +67,7 @@ class RecoveryReport:
     loss_window: LossWindow | None = None
     cause_remains: bool = field(default=False, kw_only=True)  # `next` names one that no recovery cures
     dead: tuple[str, ...] = field(default=(), kw_only=True)  # the hosts that were declared dead
+    outside: tuple[str, ...] = field(default=(), kw_only=True)  # the voters that have no host in the inventory
     unreachable: tuple[str, ...] = field(default=(), kw_only=True)  # the other hosts in `left_out` that did not respond
 
     @property
