@@ -110,6 +110,8 @@ class Undetermined(FleetRecoverError):
     """A voter is unaccounted for, or the evidence contradicts itself."""
 
     code = 12
+    silent: tuple[str, ...] = ()
+    """The hosts that do not respond, if declaring them dead is all that a recovery needs."""
 
 
 class Refused(FleetRecoverError):

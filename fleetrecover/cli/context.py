@@ -253,9 +253,14 @@ def ask(cluster: str, yes: str | None) -> None:
             _("confirmation needed, but stdin is not a terminal; nothing was changed"),
             hint=_("run the same command with --yes {cluster}", cluster=cluster),
         )
+    if _answer_to(_('\nType "{cluster}" to continue: ', cluster=visible(cluster))) != cluster:
+        raise Refused(_("not confirmed; nothing was changed"))
+
+
+def _answer_to(question: str) -> str:
+    """Return the line that the operator types, or "" at the end of input."""
     # Bypass the console: after an interruption it would print its buffered text again.
-    asked = told(_('\nType "{cluster}" to continue: ', cluster=visible(cluster)))
-    print(asked, end="", file=sys.stderr)
+    print(told(question), end="", file=sys.stderr)
     sys.stderr.flush()
     try:
         while not select.select([sys.stdin], [], [], 0.5)[0]:
@@ -266,5 +271,4 @@ def ask(cluster: str, yes: str | None) -> None:
         settings.err.print()
     if settings.waits.view is not None:
         settings.waits.view.answered()
-    if answer.strip() != cluster:
-        raise Refused(_("not confirmed; nothing was changed"))
+    return answer.strip()

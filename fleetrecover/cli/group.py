@@ -88,7 +88,7 @@ EXAMPLES: dict[str, tuple[str, ...]] = {
     "survey": ("survey", "survey --save now.json --redact"),
     "diagnose": ("diagnose", "diagnose --dead etcd2 --dead etcd3", "diagnose --from now.json"),
     "plan": ("plan --dead etcd3", "plan -o plan.json", "plan --from now.json"),
-    "recover": ("recover", "recover --dead etcd3 --yes prod", "recover --plan plan.json"),
+    "recover": ("recover --from ops@10.0.0.11", "recover --dead etcd3 --yes prod", "recover --plan plan.json"),
     "history": ("history", "history --namespace shop --since 14:00 -v"),
     "undelete": ("undelete --namespace shop", "undelete --object secret/shop/db", "undelete --prefix /app/ --at 8812"),
     "runs": ("runs --json",),

@@ -21,7 +21,7 @@ from fleetrecover.commands import probes
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.kubernetes import judge_kubernetes
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
+from fleetrecover.diagnosis.rules.reachability import UNACCOUNTED, refuse_living_dead
 from fleetrecover.errors import InputError, Refused, Undetermined
 from fleetrecover.facts import Survey, WorkDir
 from fleetrecover.flows._journaled import with_removals
@@ -83,7 +83,11 @@ def look(
         diagnosis = diagnose(survey, wish)
         if run is None:
             diagnosis = with_snapshots(means, survey, diagnosis)
-        refuse(diagnosis)
+        try:
+            refuse(diagnosis)
+        except Undetermined as refusal:
+            refusal.silent = _blocked_only_by(survey, wish, diagnosis)
+            raise
         finder = _finder(means.fleet, means.transport, wish, means.events if run is None else None)
         diagnosis = replace(diagnosis, definition=survivor_definition(survey, diagnosis, finder))
         survey = with_survivor_definition(survey, diagnosis, finder)
@@ -94,6 +98,17 @@ def look(
         return planned(
             survey, diagnosis, wish, run or new_run(survey), work=work, link=link_for(means, survey, diagnosis)
         )
+
+
+def _blocked_only_by(survey: Survey, options: RecoverOptions, diagnosis: Diagnosis) -> tuple[str, ...]:
+    """Return the silent hosts that block a recovery, if it could go on with them declared dead. Otherwise return none."""
+    if diagnosis.cause is None or diagnosis.cause.code != UNACCOUNTED.code:
+        return ()
+    silent = tuple(node.name for node in survey.nodes if not ssh_responds(node) and node.name not in options.dead)
+    if not silent or not any(map(ssh_responds, survey.nodes)):
+        return ()
+    with_them = diagnose(*with_runs(survey, replace(options, dead=options.dead | set(silent))))
+    return () if with_them.remedy is Remedy.BLOCKED or with_them.refusal is not None else silent
 
 
 def look_after_stop(env: RecoverEnvironment, options: RecoverOptions) -> LastLook:

@@ -27,7 +27,7 @@ from fleetrecover.commands.login_shell import SUDO_WITH_PASSWORD, LoginShell
 from fleetrecover.errors import HostKeyProblem, LoginFailed, RemoteError, SudoFailed
 from fleetrecover.language import _
 from fleetrecover.model import Command, Fleet, Host, Result
-from fleetrecover.remote import failures, sockets
+from fleetrecover.remote import _handover, failures, sockets
 from fleetrecover.remote.askpass import Askpass, answering
 from fleetrecover.remote.bulk import CONNECTION_LOST, BulkUnavailable, client_argv
 from fleetrecover.remote.carrier import WIRE_LOG, Carrier
@@ -82,6 +82,7 @@ class SshTransport(Carrier):
         self._keys = Keys()
         self._host_keys = HostKeys(self._settings, self._credentials, self._scan)
         self._greetings: dict[str, _Greeting] = {}
+        self._handover = _handover.current()
 
     def begin(self, hosts: Iterable[Host]) -> None:
         """Start connecting in the background. Each host's first request waits for its connection and gets its error."""
@@ -105,6 +106,9 @@ class SshTransport(Carrier):
         """Drop every connection. Can be called twice; a batch that is under way ends with OutcomeUnknown."""
         self._silent.close()
         with self._lock:
+            if self._handover.collects:
+                self._handover.give(self._links)
+                self._links = {}
             links = [link for several in self._links.values() for link in several]
         # Those behind a gateway first.
         for link in sorted(links, key=lambda link: link.target.gateway is None):
@@ -229,7 +233,7 @@ class SshTransport(Carrier):
         with self._lock:
             if target not in self._links:
                 self._host_keys.trust(target)  # an unreadable known_hosts is reported before anything is connected to
-                self._links[target] = [
+                self._links[target] = self._handover.take(target) or [
                     _Link(
                         target,
                         host_keys=self._host_keys,

@@ -10,6 +10,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from fleetrecover.cluster.instances import called, own_container
+from fleetrecover.cluster.obstacles import ROOT
 from fleetrecover.commands.search import EtcdTraces, WalHolder, traces
 from fleetrecover.diagnosis.rules.instances import unsupported_findings
 from fleetrecover.facts import Container, PodSetup, Survey
@@ -38,9 +39,9 @@ class SearchResult:
     unmanaged: str = ""
 
 
-def find_etcd(fleet: Fleet, transport: Transport) -> SearchResult:
-    """Search the only host of `fleet`. Raises RemoteError if the connection is lost."""
-    first = take_survey(fleet, transport)
+def find_etcd(fleet: Fleet, transport: Transport, *, first: Survey | None = None) -> SearchResult:
+    """Search the only host of `fleet`. `first` is its survey, if one was taken. Raises RemoteError if the connection is lost."""
+    first = first or take_survey(fleet, transport)
     if not first.nodes[0].reachable or _is_certain(first):
         return SearchResult(first)
     reader, probe = NodeReader(fleet.hosts[0], transport), traces()
@@ -211,6 +212,10 @@ def _places(surveys: Sequence[Survey]) -> Iterator[str]:
             yield formatted("{}: {}", etcd.runtime, joined(", ", (called(survey, node, c) for c in node.containers)))
         elif etcd != EtcdSettings(runtime=etcd.runtime):
             continue  # a unit or container that turned out not to be an etcd
+        elif node.cli_problem is not None and node.data is not None and not node.data.who.endswith(ROOT):
+            yield _(
+                "{runtime}: this account may not use `{cli}`, or it is missing", runtime=etcd.runtime, cli=runtime.cli
+            )
         elif node.cli_problem is not None:
             yield _("{runtime}: `{cli}` is missing or does not respond", runtime=etcd.runtime, cli=runtime.cli)
         else:

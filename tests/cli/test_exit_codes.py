@@ -174,3 +174,13 @@ def test_an_out_of_range_node_clock_changes_no_exit_code(run: Any, words: list[s
 def test_a_run_id_with_an_out_of_range_date_does_not_prevent_a_new_run(name: str) -> None:
     keeps = (RunDir(name, "/d", None), RunDir("r30000101T000000Z-0000", "/d", None))
     assert new_run(survey(node(1, log(1, [(1, 3)]), keeps=keeps))).startswith("r30000101T000001Z-")
+
+
+@pytest.mark.parametrize(("origin", "code"), [("ops@10.0.0.2", 12), ("10.0.0.2:2222", 3), ("10.0.0.9", 3)])
+def test_recover_from_uses_an_inventory_that_lists_the_host_and_refuses_another(run, tmp_path, origin, code) -> None:
+    ended, _, err = run(*NOBODY, "recover", "--from", origin)
+    assert (ended, "hosts.toml" in err, (tmp_path / "hosts.toml").read_text()) == (code, True, INVENTORY)
+
+
+def test_a_key_without_from_is_a_usage_error(run: Any) -> None:
+    assert run(*NOBODY, "recover", "-i", "key")[0] == 2

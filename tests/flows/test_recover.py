@@ -543,3 +543,15 @@ def test_a_failure_after_the_last_check_does_not_exit_as_a_refusal(serving: int,
     nodes = [replace(n, status=None, members=None, containers=down(i)) for i, n in enumerate(whole.nodes, 1)]
     left = replace(whole, nodes=(*whole.nodes[:serving], *nodes[serving:]))
     assert recover_run._exit_code_after(conclude(left, RecoverOptions())) == code
+
+
+@pytest.mark.parametrize(
+    ("wiped", "dead", "declared", "silent"),
+    [(0, 2, (), ("n2", "n3")), (0, 2, ("n2",), ("n3",)), (0, 3, (), ()), (1, 2, (), ())],
+    ids=["two-off", "one-declared", "all-off", "no-data-left"],
+)
+def test_a_refusal_names_the_silent_hosts_only_if_nothing_else_blocks(scenario, wiped, dead, declared, silent) -> None:
+    seen = scenario(FakeFleet.broken(3, wiped, dead).survey())
+    with pytest.raises(Undetermined) as refusal:
+        flow.recover(seen.means(), RecoverOptions(frozenset(declared)))
+    assert refusal.value.silent == silent

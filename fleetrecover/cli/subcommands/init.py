@@ -6,6 +6,8 @@ import os
 import re
 import shlex
 import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
@@ -17,13 +19,15 @@ from fleetrecover.errors import InputError, Undetermined, without_host
 from fleetrecover.language import _, counted, formatted, joined
 
 if TYPE_CHECKING:
-    from fleetrecover.facts import NodeFacts, Server, Survey
+    from fleetrecover.facts import NodeFacts, Problem, Server, Survey
     from fleetrecover.inventory.draft import Draft
-    from fleetrecover.model import Transport
+    from fleetrecover.model import Fleet, Host, Transport
+    from fleetrecover.survey.search import SearchResult
 
 app = typer.Typer()
 
 _INSPECTED_SNAPSHOTS = 3
+_SCHEME = "ssh://"
 FILE_ENDS = (".yml", ".yaml", ".json", ".rkestate", ".ini", ".cfg", ".toml")
 TARGET = re.compile(
     r"(?:(?P<user>[^\s@:]+)@)?(?:\[(?P<six>[^\]\s]+)\]|(?P<host>[^\s@:\[\]/-][^\s@:\[\]/]*))(?::(?P<port>\d{1,5}))?"
@@ -74,9 +78,8 @@ def init(
     ] = None,
 ) -> None:
     """Write an inventory from one node, or from the file of the tool that installed the cluster. Changes no node."""
-    from fleetrecover.inventory.ansible.convert import GROUP
-    from fleetrecover.inventory.detect import check_values, from_path
-    from fleetrecover.inventory.draft import render, shared
+    from fleetrecover.inventory.draft import render
+    from fleetrecover.remote._handover import handing_over
     from fleetrecover.util.files import write_private
 
     to_stdout = str(output) == "-"
@@ -86,14 +89,8 @@ def init(
             hint=_("name another file with -o, or - for stdout"),
         )
     login = _Login(sudo=sudo, gateway=gateway, key=_key_file(key))
-    looks_like_file = "/" in origin or origin.lower().endswith(FILE_ENDS)
-    origin, uri = _without_scheme(origin)
-    if origin and not uri and (Path(origin).exists() or looks_like_file):
-        draft = _with_options(from_path(Path(origin), cluster, group=group or GROUP), login)
-        check_values(draft, Path(origin))
-    else:
-        draft = _ask(origin, output, cluster, login)
-    draft = shared(draft)
+    with handing_over():
+        draft = _draft(origin, cluster, login, group)
     text = render(draft, output)
     if settings.json:
         rows = [{"name": row.name, "address": row.address, "etcd_address": row.etcd_address} for row in draft.rows]
@@ -103,13 +100,86 @@ def init(
     elif not to_stdout:
         write_private(output, text)
     _tell(draft, "" if to_stdout else f" → {output}")
+    _tell_next(draft)
+
+
+def _draft(origin: str, cluster: str | None, login: _Login, group: str | None = None) -> Draft:
+    """Draft an inventory from a host or a file."""
+    from fleetrecover.inventory.ansible.convert import GROUP
+    from fleetrecover.inventory.detect import check_values, from_path
+    from fleetrecover.inventory.draft import shared
+
+    if not _is_file(origin):
+        return shared(_ask(_without_scheme(origin), cluster, login))
+    draft = _with_options(from_path(Path(origin), cluster, group=group or GROUP), login)
+    check_values(draft, Path(origin))
+    return shared(draft)
+
+
+def _is_file(origin: str) -> bool:
+    if not origin or origin.startswith(_SCHEME):
+        return False
+    return Path(origin).exists() or "/" in origin or origin.lower().endswith(FILE_ENDS)
+
+
+@contextmanager
+def _inventory_from(origin: str, key: Path | None) -> Iterator[None]:
+    """Make the inventory for `recover --from` that of the block: one that lists the host, or else a new one.
+
+    The block goes on over the connections that were opened for it. Raises InputError rather than overwrite a file.
+    """
+    from fleetrecover.inventory.draft import render
+    from fleetrecover.inventory.loader import DEFAULT, ENVIRONMENT, places
+    from fleetrecover.remote._handover import handing_over
+    from fleetrecover.util.files import write_private
+
+    login = _Login(sudo=False, gateway=None, key=_key_file(key))
+    named = settings.inventory or os.environ.get(ENVIRONMENT)
+    output = Path(os.path.expanduser(named or DEFAULT))  # noqa: PTH111  # raises nothing for a home of nobody
+    existing = next((path for path in ([output] if named else places()) if os.path.lexists(path)), None)
+    with handing_over() as handover:
+        if existing is not None and _lists(existing, origin, login):
+            say(_("Using {inventory}, which lists {origin}.", inventory=existing, origin=origin))
+        elif existing == output:
+            raise InputError(
+                _(
+                    "{output} already exists and does not list {origin}; it was not changed",
+                    output=output,
+                    origin=origin,
+                ),
+                hint=_(
+                    "name a new file with --inventory FILE, or leave out --from to recover the cluster that it lists"
+                ),
+            )
+        else:
+            draft = _draft(origin, None, login)
+            write_private(output, render(draft, output))
+            _tell(draft, f" → {output}")
+        handover.collects = False
+        yield
+
+
+def _lists(inventory: Path, origin: str, login: _Login) -> bool:
+    """Return whether an inventory has the host of `--from`, or one of the hosts in its file."""
+    from fleetrecover.inventory.loader import load_fleet
+
+    fleet = load_fleet(inventory)
+    wanted = _draft(origin, None, login).rows if _is_file(origin) else [_host_of(_without_scheme(origin))]
+    return any(
+        each.address in (host.address, host.etcd_address) and each.port in (None, host.port or fleet.ssh.port or 22)
+        for each in wanted
+        for host in fleet.hosts
+    )
 
 
 def _tell(draft: Draft, where: str) -> None:
-    """Print the hosts that were found, the notes to review and the next command."""
+    """Print the hosts that were found, and the notes to review."""
     say(formatted("{}: {}{}", counted(len(draft.rows), "host"), _hosts(draft), where))
     for note in draft.notes:
         say(formatted("  {}", note))
+
+
+def _tell_next(draft: Draft) -> None:
     say(_("Next: review it, then run `fleetrecover diagnose`."))
     if draft.snapshot:
         restore = shlex.join(("fleetrecover", "snapshot", "restore", draft.snapshot))
@@ -120,10 +190,9 @@ def _hosts(draft: Draft) -> str:
     return ", ".join(f"{row.name} ({row.address})" for row in draft.rows)
 
 
-def _without_scheme(origin: str) -> tuple[str, bool]:
-    """Strip `ssh://` and a trailing slash, as ssh(1) and RKE write them. Also return whether the scheme was present."""
-    rest = origin.removeprefix("ssh://")
-    return (rest.rstrip("/"), True) if rest != origin else (origin, False)
+def _without_scheme(origin: str) -> str:
+    """Strip `ssh://` and a trailing slash, as ssh(1) and RKE write them."""
+    return origin.removeprefix(_SCHEME).rstrip("/")
 
 
 def not_reached(origin: str, node: NodeFacts) -> Undetermined:
@@ -157,13 +226,9 @@ def _with_options(draft: Draft, login: _Login) -> Draft:
     return replace(draft, ssh=ssh | login.table, rows=rows)
 
 
-def _ask(origin: str, output: Path, cluster: str | None, login: _Login) -> Draft:
-    """Log in to one node, checking its host key as always, and draft an inventory from its member list."""
-    from fleetrecover.cluster.obstacles import ROOT
-    from fleetrecover.diagnosis.rules.instances import unsupported_findings
-    from fleetrecover.inventory.from_node import from_node
-    from fleetrecover.model import Fleet, Host, SshSettings
-    from fleetrecover.survey.search import find_etcd
+def _host_of(origin: str) -> Host:
+    """Parse `[user@]host[:port]`. Raises InputError."""
+    from fleetrecover.model import Host
 
     found = TARGET.fullmatch(origin)
     if found is None:
@@ -172,7 +237,7 @@ def _ask(origin: str, output: Path, cluster: str | None, login: _Login) -> Draft
             written = (f"{user}@" if user else "") + f"[{address}]"
             raise InputError(
                 _("--from {origin}: put an IPv6 address in brackets", origin=origin),
-                hint=f"fleetrecover init --from '{written}'",
+                hint=f"fleetrecover {settings.command or 'init'} --from '{written}'",
             )
         raise InputError(
             _("--from {origin}: not a host", origin=origin), hint=_("write it as [user@]host[:port], or name a file")
@@ -182,12 +247,51 @@ def _ask(origin: str, output: Path, cluster: str | None, login: _Login) -> Draft
         raise InputError(
             _("--from {origin}: {port} is not a port", origin=origin, port=port), hint=_("the default SSH port is 22")
         )
-    host = Host("node", found["six"] or found["host"], user=found["user"], port=port)
+    return Host("node", found["six"] or found["host"], user=found["user"], port=port)
+
+
+def _search(fleet: Fleet) -> tuple[SearchResult, Draft | None, Problem | None]:
+    """Search the fleet's only host for etcd, with sudo if the login needs it. The survey's fleet has the settings that worked.
+
+    Also return the draft from a snapshot there, if the host has no data, and the reason if sudo was tried in vain.
+    """
+    from fleetrecover.survey.collect import take_survey
+    from fleetrecover.survey.search import find_etcd
+
+    with connected(fleet, ["node"]) as transport:
+        first = take_survey(fleet, transport)
+        if fleet.ssh.sudo or not _lacks_rights(first.nodes[0]):
+            search = find_etcd(fleet, transport, first=first)
+            return search, _snapshot_draft(search.survey, transport), None
+    search, of_snapshot, __ = _search(replace(fleet, ssh=replace(fleet.ssh, sudo=True)))
+    refusal = search.survey.nodes[0].problem
+    if refusal is None:
+        return search, of_snapshot, None
+    with connected(fleet, ["node"]) as transport:  # the account may still see the members
+        search = find_etcd(fleet, transport, first=first)
+        return search, _snapshot_draft(search.survey, transport), refusal
+
+
+def _lacks_rights(node: NodeFacts) -> bool:
+    """Return whether a login that is not root's may not read the data, or finds no container to look into."""
+    from fleetrecover.cluster.obstacles import ROOT
+
+    data = node.data
+    if data is None or not data.who or data.who.endswith(ROOT):
+        return False
+    return bool(data.forbidden) or not node.containers
+
+
+def _ask(origin: str, cluster: str | None, login: _Login) -> Draft:
+    """Log in to one node, checking its host key as always, and draft an inventory from its member list."""
+    from fleetrecover.diagnosis.rules.instances import unsupported_findings
+    from fleetrecover.inventory.from_node import from_node
+    from fleetrecover.model import Fleet, SshSettings
+
+    host = _host_of(origin)
     fleet = Fleet(cluster or "etcd", (host,), SshSettings(sudo=login.sudo, gateway=login.gateway, key=login.key))
     say_wait(_("querying {origin} …", origin=origin))
-    with connected(fleet, ["node"]) as transport:
-        search = find_etcd(fleet, transport)
-        of_snapshot = _snapshot_draft(search.survey, transport)
+    search, of_snapshot, sudo_refusal = _search(fleet)
     survey, node = search.survey, search.survey.nodes[0]
     if node.problem is not None:
         raise not_reached(origin, node)
@@ -200,9 +304,11 @@ def _ask(origin: str, output: Path, cluster: str | None, login: _Login) -> Draft
             raise InputError(unsupported[0]) from error
         if of_snapshot is None:
             hint = error.hint
-            if not login.sudo and node.data is not None and node.data.who and not node.data.who.endswith(ROOT):
+            if sudo_refusal is not None:
                 hint = _(
-                    "the login user is not root. Try `{command}`", command=_with_sudo(origin, output, cluster, login)
+                    "the login user is not root, and sudo failed ({reason}): {advice}",
+                    reason=without_host(node.name, sudo_refusal.message),
+                    advice=sudo_refusal.hint or _("log in as root"),
                 )
             raise InputError(
                 _found_nothing(survey, search.places) if search.places else error.message, hint=hint
@@ -226,6 +332,9 @@ def _ask(origin: str, output: Path, cluster: str | None, login: _Login) -> Draft
     if cluster is None:
         named_by = _("the cluster is called {cluster}. Choose the name that you type to confirm", cluster=draft.cluster)
         draft = replace(draft, notes=(*draft.notes, named_by))
+    if survey.fleet.ssh.sudo and not login.sudo:
+        login = replace(login, sudo=True)
+        draft = replace(draft, notes=(*draft.notes, _("the account needs sudo there, so sudo = true is set")))
     return _with_runtime(replace(draft, ssh={**draft.ssh, **login.table}), survey)
 
 
@@ -273,20 +382,6 @@ def _with_runtime(draft: Draft, survey: Survey) -> Draft:
         etcd["unit"] = own.name
     draft = replace(draft, etcd=etcd)
     return draft if own is None or own.server is None else _for_server(draft, own.server)
-
-
-def _with_sudo(origin: str, output: Path, cluster: str | None, login: _Login) -> str:
-    """Return the command that was typed, with `--sudo`."""
-    words = ["fleetrecover", "init", "--from", origin, "--sudo"]
-    if output != Path("hosts.toml"):
-        words += ["-o", str(output)]
-    if cluster:
-        words += ["--cluster", cluster]
-    if login.gateway:
-        words += ["--gateway", login.gateway]
-    if login.key:
-        words += ["--key", str(login.key)]
-    return shlex.join(words)
 
 
 def _default_name(node: NodeFacts) -> str:

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import shlex
+import sys
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import asdict, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from fleetrecover.cli.context import ask, environment, open_fleet, print_json, say, settings
+from fleetrecover.cli.context import _answer_to, ask, environment, open_fleet, print_json, say, settings
 from fleetrecover.cli.params import (
     AcceptDamage,
     BaseFile,
@@ -28,8 +29,9 @@ from fleetrecover.cli.params import (
     Yes,
     recover_options,
 )
+from fleetrecover.cli.subcommands.init import _inventory_from
 from fleetrecover.errors import Undetermined, UsageError
-from fleetrecover.language import _, counted, term
+from fleetrecover.language import _, counted, formatted, term
 
 if TYPE_CHECKING:
     from fleetrecover.cluster.options import RecoverOptions
@@ -182,9 +184,6 @@ def plan(
     bump_revision: BumpRevision = None,
 ) -> None:
     """Show every step of the recovery with its commands (read only)."""
-    from fleetrecover.flows.losses import losses_of_choice
-    from fleetrecover.flows.observe import look
-
     options = recover_options(
         dead,
         survivor,
@@ -198,12 +197,19 @@ def plan(
         image=image,
         bump_revision=bump_revision,
     )
+    _plan(options, origin, output)
+
+
+def _plan(options: RecoverOptions, origin: Path | None = None, output: Path | None = None) -> None:
+    from fleetrecover.flows.losses import losses_of_choice
+    from fleetrecover.flows.observe import look
+
     if origin is not None:
         from fleetrecover.cli.offline import plan_file
 
         found, diagnosis, made = plan_file(origin, options)
     else:
-        with open_fleet() as (fleet, transport), _repeating("plan", survivor):
+        with open_fleet() as (fleet, transport), _repeating("plan", options.survivor):
             found, diagnosis, made = look(environment(fleet, transport, None), options)
             if made is not None and not made.resumed:
                 made = replace(
@@ -282,27 +288,21 @@ def recover(
     like: Like = None,
     image: Image = "",
     bump_revision: BumpRevision = None,
+    origin: Annotated[
+        str | None,
+        typer.Option(
+            "--from", metavar="HOST", help=_("Write the inventory first, from an etcd node or a file, as `init` does.")
+        ),
+    ] = None,
+    key: Annotated[
+        Path | None, typer.Option("-i", "--key", metavar="FILE", help=_("With --from: the private key to log in with."))
+    ] = None,
 ) -> None:
     """Recover the cluster. Run it again to resume."""
-    if dry_run:
-        if plan_file is not None:
-            raise UsageError(
-                _("--dry-run prints the current plan, so it takes no --plan"), hint=_("leave one of them out")
-            )
-        plan(
-            dead=dead,
-            survivor=survivor,
-            method=method,
-            writable_first=writable_first,
-            work_dir=work_dir,
-            keep_revision=keep_revision,
-            base=base,
-            accept_damage=accept_damage,
-            like=like,
-            image=image,
-            bump_revision=bump_revision,
-        )
-        return
+    if dry_run and plan_file is not None:
+        raise UsageError(_("--dry-run prints the current plan, so it takes no --plan"), hint=_("leave one of them out"))
+    if key is not None and origin is None:
+        raise UsageError(_("--key goes with --from"), hint=_("set {key} under [ssh] in hosts.toml", key="key"))
     agreed = _saved_plan(plan_file) if plan_file else None
     if agreed is not None:
         if method == "auto":
@@ -321,7 +321,11 @@ def recover(
         image=image,
         bump_revision=bump_revision,
     )
-    _recover(options, agreed, yes)
+    with nullcontext() if origin is None else _inventory_from(origin, key):
+        if dry_run:
+            _plan(options)
+        else:
+            _recover(options, agreed, yes)
 
 
 def _saved_plan(path: Path) -> SavedPlan:
@@ -342,12 +346,33 @@ def _recover(options: RecoverOptions, agreed: SavedPlan | None, yes: str | None)
         from fleetrecover.records.documents import report_document
         from fleetrecover.report.console import print_report
 
-        report = run(environment(fleet, transport, yes, memory=memory), options, agreed=agreed)
+        env = environment(fleet, transport, yes, memory=memory)
+        try:
+            report = run(env, options, agreed=agreed)
+        except Undetermined as refusal:
+            may_ask = yes is None and agreed is None and not settings.json and sys.stdin.isatty()
+            if not (may_ask and refusal.silent and _declares_dead(refusal)):
+                raise
+            report = run(env, replace(options, dead=options.dead | set(refusal.silent)))
     if settings.json:
         print_json(report_document(report))
     else:
         print_report(settings.out, report, whole=settings.verbose)
     raise typer.Exit(report.exit_code)
+
+
+def _declares_dead(refusal: Undetermined) -> bool:
+    """Ask whether the silent hosts, which alone block the recovery, are dead. Only all their names are a yes."""
+    say(formatted("\n{}.", refusal.problem))
+    say(
+        _(
+            "If etcd still runs there, a recovery makes a second cluster beside it. Writes that only those disks have are "
+            "lost. Go on only if {hosts} will stay powered off.",
+            hosts=", ".join(refusal.silent),
+        )
+    )
+    answer = _answer_to(_("Type their names to declare them dead: "))
+    return set(answer.replace(",", " ").split()) == set(refusal.silent)
 
 
 @app.command()
