@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from functools import cached_property
+from functools import cached_property, partial
 from importlib import import_module
 from typing import Any
 
@@ -13,6 +13,9 @@ from typer.core import TyperGroup
 from fleetrecover.cli.usage import unknown_command
 from fleetrecover.errors import Interrupted
 from fleetrecover.language import N_, told
+
+_RANGE = r"(?:\d+<=)?x[<>]=\d+"
+_RANGE_NOTE = re.compile(rf"; {_RANGE}(?=\])|\s*\[{_RANGE}\]")
 
 
 class CommandGroup(TyperGroup):
@@ -31,7 +34,7 @@ class CommandGroup(TyperGroup):
         if command is not None:
             command.epilog = epilog(f"{ctx.command_path} {cmd_name}") or command.epilog
             options = command.get_params
-            setattr(command, "get_params", lambda within: [spared(each) for each in options(within)])  # noqa: B010
+            setattr(command, "get_params", lambda within: [_without_range(spared(each)) for each in options(within)])  # noqa: B010
         return command
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
@@ -115,6 +118,18 @@ def spared(option: Any) -> Any:
     work, callback = option.process_value, option.callback
     if not option.required and option.default is None and (callback is None or option.name == "help"):
         option.process_value = lambda ctx, value: None if value is None else work(ctx, value)
+    return option
+
+
+def _without_range(option: Any) -> Any:
+    """Keep the parser's notes, such as `1<=x<=9007199254740992`, out of an option's help. Its error names the limits."""
+    record = partial(type(option).get_help_record, option)
+
+    def plain(ctx: Any) -> tuple[str, str] | None:
+        found = record(ctx)
+        return found and (found[0], _RANGE_NOTE.sub("", found[1]))
+
+    option.get_help_record = plain
     return option
 
 

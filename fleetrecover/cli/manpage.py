@@ -14,7 +14,10 @@ SHELLS = ("bash", "zsh", "fish")
 
 @dataclass(frozen=True)
 class ManualEntry:
-    """One command's help. `path` is its words ("snapshot restore"; empty for the program), `parts` its subcommands."""
+    """One command's help. `path` is its words ("snapshot restore"; empty for the program), `parts` its subcommands.
+
+    `with_value` are the flags that take a value.
+    """
 
     path: str
     usage: str
@@ -22,6 +25,7 @@ class ManualEntry:
     options: tuple[tuple[str, str], ...]
     flags: tuple[str, ...]
     parts: tuple[str, ...]
+    with_value: tuple[str, ...] = ()
 
 
 def entries(command: Any, ctx: Any) -> Iterator[ManualEntry]:
@@ -37,6 +41,7 @@ def entries(command: Any, ctx: Any) -> Iterator[ManualEntry]:
         tuple(record for _, record in records if record),
         tuple(opt for param, record in records if record for opt in param.opts if opt.startswith("-")),
         tuple(shown),
+        tuple(opt for param, _ in records if not getattr(param, "is_flag", True) for opt in param.opts),
     )
     for name, each in shown.items():
         yield from entries(each, type(ctx)(each, info_name=name, parent=ctx))
@@ -87,7 +92,7 @@ def _roff(text: str) -> str:
 
 
 def completion(command: Any, shell: str) -> str:
-    """Return the shell's completion script. It contains every word, so completion never runs the program."""
+    """Return the shell's completion script. It never runs the program: it has every word, and reads hosts and runs from files."""
     return {"bash": _bash, "zsh": _zsh, "fish": _fish}[shell](all_entries(command))
 
 
@@ -101,20 +106,43 @@ def _cases(found: list[ManualEntry]) -> str:
     return "\n".join(rows)
 
 
+_METHODS = "auto reset reseed"
+_HOSTS = r"""sed -n 's/^ *name *= *"\([A-Za-z0-9._-]*\)".*/\1/p'"""
+"""Prints the names of an inventory's hosts."""
+_STATE = "${FLEETRECOVER_STATE:-${XDG_STATE_HOME:-$HOME/.local/state}/fleetrecover}"
+_RUNS = f"""sh -c 'ls "{_STATE}"/*/ 2>/dev/null' | sed -n 's/[.]jsonl$//p'"""
+"""Prints the ids of this workstation's runs."""
+_TAKE_HOSTS = ("--dead", "--survivor", "--without", "--host")
+_TAKE_RUNS = ("undo", "clean", "report", "support")
+
+
 def _bash(found: list[ManualEntry]) -> str:
+    """Where no word is offered, bash completes a file's name."""
     groups = "|".join(each.path for each in found if each.path and each.parts)
+    with_value = "|".join(sorted({flag for each in found for flag in each.with_value}))
     return f"""_fleetrecover() {{
-  local cur="${{COMP_WORDS[COMP_CWORD]}}" path='' word words='' skip=''
+  local cur="${{COMP_WORDS[COMP_CWORD]}}" command='' word words='' option='' due
+  local inventory="${{FLEETRECOVER_INVENTORY:-hosts.toml}}"
   for word in "${{COMP_WORDS[@]:1:COMP_CWORD-1}}"; do
-    if [ -n "$skip" ]; then skip=''; continue; fi
+    if [ "$option" = --inventory ]; then inventory="$word"; fi
+    if [ -n "$option" ]; then option=''; continue; fi
     case "$word" in
-      --inventory|--log|--events|--lang) skip=1 ;;
+      {with_value}) option="$word" ;;
       -*) ;;
-      *) case "$path" in '') path="$word" ;; {groups}) path="$path $word" ;; esac ;;
+      *) case "$command" in '') command="$word" ;; {groups}) command="$command $word" ;; esac ;;
     esac
   done
-  case "$path" in
+  case "$command" in
 {_cases(found)}
+  esac
+  case "$option:$cur" in :-*) due=flag ;; :*) due="$command" ;; *) due="$option" ;; esac
+  case "$due" in
+    flag|''|{groups}) ;;
+    {"|".join(_TAKE_HOSTS)}|run-config) words=$({_HOSTS} "$inventory" 2>/dev/null) ;;
+    {"|".join(_TAKE_RUNS)}) words=$({_RUNS}) ;;
+    --method) words='{_METHODS}' ;;
+    'snapshot restore') words=latest ;;
+    *) words='' ;;
   esac
   COMPREPLY=($(compgen -W "$words" -- "$cur"))
 }}
@@ -127,7 +155,12 @@ def _zsh(found: list[ManualEntry]) -> str:
 
 
 def _fish(found: list[ManualEntry]) -> str:
-    lines = ["complete -c fleetrecover -f"]
+    inventory = """(sh -c 'echo "${FLEETRECOVER_INVENTORY:-hosts.toml}"')"""
+    lines = [
+        f"function __fleetrecover_hosts; {_HOSTS} {inventory} 2>/dev/null; end",
+        f"function __fleetrecover_runs; {_RUNS}; end",
+        "complete -c fleetrecover -f",
+    ]
     for each in found:
         seen = " ".join(each.path.split())
         first = each.path.split()
@@ -138,5 +171,14 @@ def _fish(found: list[ManualEntry]) -> str:
         lines += [f"complete -c fleetrecover -n '{asked}' -a '{part}'" for part in each.parts]
         for flag in each.flags:
             kind = f"-l {flag[2:]}" if flag.startswith("--") else f"-s {flag[1:]}"
-            lines.append(f"complete -c fleetrecover -n '{asked if first else 'true'}' {kind}")
+            value = _fish_value(flag) if flag in each.with_value else ""
+            lines.append(f"complete -c fleetrecover -n '{asked if first else 'true'}' {kind}{value}")
+        if each.path in _TAKE_RUNS:
+            lines.append(f"complete -c fleetrecover -n '{asked}' -a '(__fleetrecover_runs)'")
     return "\n".join(lines) + "\n"
+
+
+def _fish_value(flag: str) -> str:
+    if flag in _TAKE_HOSTS:
+        return " -x -a '(__fleetrecover_hosts)'"
+    return f" -x -a '{_METHODS}'" if flag == "--method" else " -r -F"

@@ -30,7 +30,7 @@ KubernetesVersion = Annotated[
 ]
 Survivor = Annotated[
     str | None,
-    typer.Option("--survivor", metavar="NAME", help=_("Recover from this host. Shows what that loses before it asks.")),
+    typer.Option("--survivor", metavar="NAME", help=_("Take this host's data, and show what that loses.")),
 ]
 Binaries = Annotated[
     Path | None,

@@ -11,6 +11,7 @@ import pytest
 from fleetrecover.cli import manpage, root
 from fleetrecover.cli.group import EXAMPLES
 from fleetrecover.cli.root import program
+from fleetrecover.planning.methods.registry import METHODS
 
 
 def test_every_command_option_and_example_is_in_the_page() -> None:
@@ -47,6 +48,26 @@ def test_bash_completes() -> None:
     assert {"--dead", "--from", "--json"} <= completed("fleetrecover", "--json", "diagnose", "--")
     assert completed("fleetrecover", "--inventory", "recover", "snapshot", "re") == {"restore"}
     assert "--fetch" in completed("fleetrecover", "snapshot", "save", "--")
+
+
+@pytest.mark.skipif(shutil.which("bash") is None, reason="no bash here")
+def test_bash_offers_values_and_no_flag_where_a_value_is_due(tmp_path, monkeypatch) -> None:
+    (tmp_path / "hosts.toml").write_text('cluster = "prod"\n[[hosts]]\nname = "etcd1"\n[[hosts]]\nname = "etcd2"\n')
+    (tmp_path / "prod").mkdir()
+    (tmp_path / "prod/r20260101T000000Z-ab12.jsonl").touch()
+    monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path))
+    inventory = ("--inventory", str(tmp_path / "hosts.toml"))
+    assert completed("fleetrecover", *inventory, "recover", "--dead", "") == {"etcd1", "etcd2"}
+    assert completed("fleetrecover", "recover", "--method", "") == set(METHODS)
+    assert completed("fleetrecover", "undo", "") == {"r20260101T000000Z-ab12"}
+    assert completed("fleetrecover", "snapshot", "restore", "") == {"latest"}
+    assert completed("fleetrecover", "recover", "--plan", "") == set()
+
+
+@pytest.mark.parametrize("command", ["recover", "snapshot prune", "lab up", "drill", "undelete"])
+def test_the_help_shows_none_of_the_parsers_types(command: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert root.run([*command.split(), "--help"]) == 0
+    assert not re.search(r"<\w+ ?\w*>|x[<>]=|INTEGER", capsys.readouterr().out)
 
 
 @pytest.mark.long

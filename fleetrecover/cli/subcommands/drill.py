@@ -21,7 +21,7 @@ app = typer.Typer()
 
 @app.command()
 def drill(
-    nodes: Annotated[int, typer.Option("--nodes", min=2, max=7, help=_("How many hosts."))] = 3,
+    nodes: Annotated[int, typer.Option("--nodes", metavar="N", min=2, max=7, help=_("How many hosts."))] = 3,
     etcd: Annotated[str, typer.Option("--etcd", metavar="VERSION", help=_("etcd's version."))] = "3.4.23",
     etcd_binaries: Binaries = None,
     lose: Annotated[
@@ -29,7 +29,7 @@ def drill(
     ] = None,
     method: Method = "auto",
     keep: Annotated[bool, typer.Option("--keep", help=_("Keep the lab afterwards."))] = False,
-    name: Annotated[str, typer.Option("--name", help=_("The lab's name."))] = "drill",
+    name: Annotated[str, typer.Option("--name", metavar="NAME", help=_("The lab's name."))] = "drill",
     runtime: Annotated[
         str,
         typer.Option(

@@ -34,7 +34,7 @@ app = typer.Typer(
     cls=CommandGroup,
 )
 
-Name = Annotated[str, typer.Option("--name", help=_("The lab's name; several labs can run at once."))]
+Name = Annotated[str, typer.Option("--name", metavar="NAME", help=_("The lab's name; several labs can run at once."))]
 Binaries = Annotated[
     Path | None,
     typer.Option("--etcd-binaries", metavar="DIR", help=_("Use the etcd and etcdctl in DIR instead of --etcd.")),
@@ -48,7 +48,7 @@ def _tell(text: str) -> None:
 @app.command()
 def up(
     name: Name = "lab",
-    nodes: Annotated[int, typer.Option("--nodes", min=1, max=MAX_NODES, help=_("How many hosts."))] = 3,
+    nodes: Annotated[int, typer.Option("--nodes", metavar="N", min=1, max=MAX_NODES, help=_("How many hosts."))] = 3,
     etcd: Annotated[str, typer.Option("--etcd", help=_("etcd's version."), metavar="VERSION")] = DEFAULT_VERSION,
     etcd_binaries: Binaries = None,
     kubernetes: Annotated[bool, typer.Option("--kubernetes", help=_("Add mock control plane containers."))] = False,
@@ -156,7 +156,7 @@ def ssh(
     host: Annotated[str, typer.Argument(help="etcd1, etcd2, …")],
     command: Annotated[list[str] | None, typer.Argument(help=_("What to run there, after --."))] = None,
     name: Name = "lab",
-    user: Annotated[str, typer.Option("--user", help=_("root, ops (may sudo) or nosudo."))] = "root",
+    user: Annotated[str, typer.Option("--user", metavar="USER", help=_("root, ops (may sudo) or nosudo."))] = "root",
 ) -> None:
     """Log in to a host, or run a command there."""
     words = command or []  # one argument is a shell command line; several are quoted as an argument list
