@@ -19,6 +19,7 @@ from fleetrecover.report.tables import Column, print_table, prose
 from fleetrecover.report.tables import Row as TableRow
 from fleetrecover.report.terminal import escaped
 from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow, SnapshotState
+from fleetrecover.snapshots.prune import PERIOD, points_in_time
 
 if TYPE_CHECKING:
     from fleetrecover.facts import Survey
@@ -67,11 +68,25 @@ _CATALOGUE = (
     Column(_("keys"), 5),
     Column(_("kind"), 6),
 )
+_BRIEF = (
+    Column(_("name")),
+    Column(_("taken (UTC)"), 1),
+    Column(_("would lose"), 2, droppable=True),
+    Column(_("nodes"), 3, droppable=True),
+    Column("revision", 4, droppable=True),
+    Column(_("database"), 5, droppable=True),
+)
 
 
-def print_catalogue(out: Console, catalogue: Catalogue) -> None:
-    """Print one row per distinct snapshot, under its first name. Names are never truncated."""
-    print_table(out, _CATALOGUE, [_catalogue_row(row) for row in catalogue.rows])
+def print_catalogue(out: Console, catalogue: Catalogue, *, whole: bool = True) -> None:
+    """Print one row per distinct snapshot, under its first name. Names are never truncated.
+
+    Without `whole`, a row is a point in time, and has only the columns that fit one line.
+    """
+    if whole:
+        print_table(out, _CATALOGUE, [_catalogue_row(row) for row in catalogue.rows])
+    else:
+        print_table(out, _BRIEF, [_brief_row(row) for row in _by_point_in_time(catalogue)])
     if not catalogue.rows:
         out.print(_("No snapshots were found."))
     if catalogue.best is not None and catalogue.rows:
@@ -93,7 +108,7 @@ def print_catalogue(out: Console, catalogue: Catalogue) -> None:
 def _catalogue_row(row: SnapshotRow) -> TableRow:
     first, also = row.first, row.names[1:]
     cells = (
-        row.names[0] + (_(" (newest)") if row.newest else ""),
+        _("{name} (newest)", name=row.names[0]) if row.newest else row.names[0],
         f"{row.time:%Y-%m-%d %H:%M:%S}",
         _("checksum OK") if row.state is SnapshotState.WHOLE else term(row.state.value),
         loss_text(row),
@@ -109,6 +124,26 @@ def _catalogue_row(row: SnapshotRow) -> TableRow:
         *([_("also called {names}", names=", ".join(also))] if also else []),
     ]
     return TableRow(cells, {2: _COLOURS[row.state]}, joined("; ", notes))
+
+
+def _by_point_in_time(catalogue: Catalogue) -> list[SnapshotRow]:
+    """Merge the intact snapshots that the nodes took at one time. The one with the most data stands for them."""
+    intact = [row for row in catalogue.rows if row.state is SnapshotState.WHOLE and not row.foreign]
+    merged = {}
+    for point in points_in_time(intact, PERIOD, datetime.now(UTC)):
+        best = max(point, key=lambda row: row.first.revision or 0)
+        others = tuple(file for row in point if row is not best for file in row.files)
+        merged[point[0]] = SnapshotRow(best.files + others, any(row.newest for row in point), best.loss)
+    return [merged.get(row, row) for row in catalogue.rows if row in merged or row not in intact]
+
+
+def _brief_row(row: SnapshotRow) -> TableRow:
+    name, __, state, loss, revision, nodes, size, *__ = _catalogue_row(row).cells
+    notes = [] if row.state is SnapshotState.WHOLE else [state, *filter(None, [row.first.reason])]
+    if row.foreign:
+        notes.append(_("of another cluster: none of its members is known here"))
+    cells = (name, f"{row.time:%Y-%m-%d %H:%M}", loss, nodes, revision, size)
+    return TableRow(cells, {0: _COLOURS[row.state]}, joined("; ", notes))
 
 
 def file_document(file: SnapshotCopy) -> dict[str, Any]:

@@ -31,6 +31,7 @@ _TIME = re.compile(
 )
 _UNIX = re.compile(r"-(1\d{9})(\.zip)?$")
 """The Unix time at the end of a K3s or RKE2 snapshot's name."""
+_LATEST = "latest"
 
 
 class SnapshotState(StrEnum):
@@ -231,7 +232,8 @@ def select(catalogue: Catalogue, wanted: str) -> SnapshotRow:
     """Return the row for a name. Raises InputError for none or several, and Refused if it is damaged.
 
     RKE takes a snapshot on every node, with one name and different contents. The name alone selects the one with the
-    most data, which `SnapshotRow.first` shows. `NAME@NODE` selects that node's.
+    most data, which `SnapshotRow.first` shows. `NAME@NODE` selects that node's. `latest` is the newest snapshot of this
+    cluster, unless one has that name.
     """
     name, at, node = wanted.rpartition("@")
     if not at or node not in {place for row in catalogue.rows for place in row.places}:
@@ -242,6 +244,10 @@ def select(catalogue: Catalogue, wanted: str) -> SnapshotRow:
         if any(name in (file.name, base_name(file.name)) and (not node or file.where == node) for file in row.files)
         or (len(name) >= 8 and row.first.identity.startswith(name))
     ]
+    if not matching and wanted == _LATEST:
+        candidates = (SnapshotState.WHOLE, SnapshotState.NOT_READ)
+        newest = next((row for row in catalogue.rows if row.state in candidates and not row.foreign), None)
+        matching = [row for row in catalogue.rows if newest is not None and row.names[0] == newest.names[0]]
     if not matching:
         raise InputError(_("there is no snapshot called {name}", name=wanted), hint=_near(catalogue, name))
     usable = (SnapshotState.WHOLE, SnapshotState.NOT_READ, SnapshotState.UNCHECKED)  # the last two are checked later

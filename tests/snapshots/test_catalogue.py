@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import io
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
+from rich.console import Console
 
 from fleetrecover.errors import InputError, Refused
+from fleetrecover.report.snapshots import print_catalogue
 from fleetrecover.snapshots.archive import ArchiveKind
 from fleetrecover.snapshots.catalogue import (
     Catalogue,
@@ -20,7 +23,7 @@ from fleetrecover.snapshots.catalogue import (
     select,
     snapshot_finding,
 )
-from fleetrecover.snapshots.prune import superfluous
+from fleetrecover.snapshots.prune import PREFIX, superfluous
 from fleetrecover.snapshots.store import list_local
 from tests.snapshots.files import rke_zip, snapshot
 
@@ -148,3 +151,23 @@ def test_no_restore_is_advised_if_the_wal_of_an_older_database_reaches_the_snaps
     files = [found("etcd1", "nightly.zip", "a" * 64, 90, index=95)]
     best = LatestData("etcd1", 50, None, unapplied=(55, wal_ends))
     assert (snapshot_finding(make_catalogue(files, best), log_readable=True) is not None) is advised
+
+
+def test_latest_is_the_newest_intact_snapshot_unless_one_has_that_name() -> None:
+    assert select(make_catalogue(FILES), "latest").first.revision == 90
+    assert select(make_catalogue(FILES[:3]), "latest").first.revision == 12
+    assert select(make_catalogue((*FILES, found("etcd1", "latest.zip", "e" * 64, 5))), "latest").first.revision == 5
+    with pytest.raises(InputError, match="no snapshot called latest"):
+        select(make_catalogue([replace(FILES[0], foreign=True)]), "latest")
+
+
+def test_on_a_terminal_each_point_in_time_has_one_line() -> None:
+    files = [
+        found(f"etcd{node}", f"{PREFIX}2020-01-0{day}T00:00:0{node}Z", f"{day}{node}" * 32, 10 * day + node)
+        for day in (1, 2)
+        for node in (1, 2, 3)
+    ]
+    out = Console(file=io.StringIO(), width=80)
+    print_catalogue(out, make_catalogue(files, BEST), whole=False)
+    _title, newest, older, _measured = out.file.getvalue().splitlines()
+    assert ("2020-01-02T00:00:03Z (newest)" in newest, "2020-01-01T00:00:03Z" in older) == (True, True)

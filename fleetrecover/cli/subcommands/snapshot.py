@@ -55,7 +55,7 @@ def list_(
         bool, typer.Option("--loss/--no-loss", help=_("Show what restoring each would lose. This queries the cluster."))
     ] = True,
 ) -> None:
-    """List the snapshots on all nodes, one row for each distinct content (read only)."""
+    """List the snapshots on all nodes (read only). With -v or in a pipe, each distinct content has a row."""
     from fleetrecover.report.snapshots import catalogue_document, print_catalogue
     from fleetrecover.report.tables import prose
     from fleetrecover.snapshots.listing import bucket_problem, list_snapshots
@@ -67,7 +67,7 @@ def list_(
     if settings.json:
         print_json(catalogue_document(fleet.cluster, found))
     else:
-        print_catalogue(settings.out, found)
+        print_catalogue(settings.out, found, whole=settings.verbose or not settings.out.is_terminal)
     if {node for node, __ in found.problems} >= {host.name for host in fleet.hosts}:
         prose(
             settings.err,
@@ -143,7 +143,9 @@ Image = Annotated[
 def restore(
     snapshot: Annotated[
         str,
-        typer.Argument(metavar="NAME-OR-FILE", help=_("A name from the list, a file, NODE:PATH or s3://BUCKET/KEY.")),
+        typer.Argument(
+            metavar="NAME-OR-FILE", help=_("A name from the list, latest, a file, NODE:PATH or s3://BUCKET/KEY.")
+        ),
     ],
     dead: Dead = None,
     yes: Yes = None,
@@ -215,7 +217,7 @@ def restore(
 @app.command()
 def schedule(
     every: Annotated[str, typer.Option("--every", metavar="TIME", help=_("Interval, such as 30m, 12h, 1d."))] = "12h",
-    keep: Annotated[int, typer.Option("--keep", min=1, help=_("How many to keep on each node."))] = 6,
+    keep: Annotated[int, typer.Option("--keep", metavar="N", min=1, help=_("How many to keep on each node."))] = 6,
     keep_for: Annotated[
         str | None, typer.Option("--for", metavar="TIME", help=_("Delete older snapshots, but never the latest."))
     ] = None,
@@ -265,7 +267,9 @@ def _show_schedule(cluster: str, found: Any) -> None:
 
 @app.command()
 def prune(
-    keep: Annotated[int, typer.Option("--keep", min=1, help=_("Number of distinct intact snapshots to keep."))] = 6,
+    keep: Annotated[
+        int, typer.Option("--keep", metavar="N", min=1, help=_("Number of distinct intact snapshots to keep."))
+    ] = 6,
     keep_for: Annotated[
         str | None, typer.Option("--for", metavar="TIME", help=_("Also keep the snapshots that are newer than this."))
     ] = None,
