@@ -283,7 +283,7 @@ def append_to_wal(paths: RunPaths, append: Append) -> Action:
         ],
         undo=_("only the copy is changed"),
     )
-    return action.outlined(f"dd of={segment} …")
+    return action.outlined()
 
 
 def rename_part(paths: RunPaths, source: str, target: str) -> Action:
@@ -298,7 +298,7 @@ def rename_part(paths: RunPaths, source: str, target: str) -> Action:
         ],
         undo=_("only the copy is changed"),
     )
-    return action.outlined(f"mv {old} {new}")
+    return action.outlined()
 
 
 def _json(proof: Mapping[str, object]) -> bytes:

@@ -24,8 +24,6 @@ from fleetrecover.steps.base import Launch
 _STEP, _COMMAND, _CONTINUED = " " * 2, " " * 4, " " * 6
 _CONTAINER_ID = re.compile(r"(?<= )([0-9a-f]{12})[0-9a-f]{52}\b")
 _OUR_LABEL = "--label=fleetrecover."
-_NAMED_FLAGS = 3
-"""More removed flags than this are only counted."""
 
 
 def print_outline(out: Console, survey: Survey, plan: Plan) -> None:
@@ -38,6 +36,7 @@ def print_outline(out: Console, survey: Survey, plan: Plan) -> None:
         directories=" | ".join(f"{root}/$RUN" for root in roots),
     )
     prose(out, legend)
+    prose(out, _("A copy in $DIR gets a new name after each step that it has passed."))
     prose(out, _('"…" stands for unchanged flags. -v shows the exact scripts and their checks.'))
     out.print()
     for number, stage in enumerate(stages, 1):
@@ -86,11 +85,9 @@ def _changed_flags(survey: Survey, host: str, launch: Launch) -> str:
         return runtime.shown(launch.definition)
     old, new = shlex.split(runtime.shown(source)), shlex.split(runtime.shown(launch.definition))
     program, arguments = new[:2], new[2:]
-    changed = [word for word in arguments if word not in old and not word.startswith(_OUR_LABEL)]
-    command = " ".join([*program, *changed, "…"])
+    changed = [word for word in arguments if word not in old or word == launch.definition.image]
+    command = " ".join([*program, *(word for word in changed if not word.startswith(_OUR_LABEL)), "…"])
     removed = sorted(_flag_names(old) - _flag_names(new))
-    if len(removed) > _NAMED_FLAGS:
-        return f"{command}\n" + _("# without {count} other flags", count=len(removed))
     if removed:
         return f"{command}\n" + _("# without {flags}", flags=", ".join(removed))
     return command

@@ -40,7 +40,6 @@ class BumpBooted(Step):
             _("the isolated etcd has applied its whole log"),
             _("it has the new revision and the same keys"),
             _("only the copy is changed"),
-            outline=(bump.patch_shown(self.paths, "booted"),),
         )
 
 
@@ -118,7 +117,6 @@ class BumpSeed(Step):
             _("{need:,.0f} MB and a margin are free", need=2 * self.need / 1e6),
             _("a .snap file covers entry {index}, and the database has the new revision", index=self.end.index),
             _("only the copy is changed"),
-            outline=(bump.patch_shown(self.paths, self.applied.part),),
         )
 
 

@@ -15,7 +15,7 @@ from fleetrecover.etcd.log import Append
 from fleetrecover.facts import Definition
 from fleetrecover.language import _
 from fleetrecover.runtime import LOOPBACK, Runtime
-from fleetrecover.steps.base import ActionStep, Explained, Launch, Step, outline_of, said
+from fleetrecover.steps.base import ActionStep, Explained, Step, said
 
 
 def quarantine_removed(step: Step, rt: Runtime, names: Iterable[str]) -> tuple[Action, ...]:
@@ -221,6 +221,9 @@ class Quarantine(Step):
             after.command.display,
             remove.command.display,
         )
+        outline = [_("# etcd runs once on the copy, with --force-new-cluster and without a network")]
+        if self.bump:
+            outline.append(_("# then its revision is raised by {bump:,}", bump=self.bump))
         return Explained(
             _("reset the copy in isolation: no network, no restart policy") + raises,
             commands,
@@ -231,7 +234,7 @@ class Quarantine(Step):
                 min_revision=self.min_revision,
             ),
             _("only the copy is changed"),
-            outline=(*outline_of(before), Launch(self.spec), *outline_of(after, remove)),
+            outline=tuple(outline),
         )
 
 

@@ -18,7 +18,7 @@ from fleetrecover.etcd.seed import Seed
 from fleetrecover.facts import Definition
 from fleetrecover.language import _
 from fleetrecover.runtime import Runtime
-from fleetrecover.steps.base import Explained, Launch, Step, outline_of, said
+from fleetrecover.steps.base import Explained, Step, said
 from fleetrecover.steps.data import quarantine_removed
 
 
@@ -147,7 +147,6 @@ class BootSeed(Step):
             else _("{need:,.0f} MB plus a margin is free", need=self.need / 1e6),
             _("it is verified once the data is staged"),
             _("only the staged data is changed") if self.itself else _("the copy is deleted"),
-            outline=(Launch(self.spec),),
         )
 
 
@@ -197,7 +196,6 @@ class ProveSeed(Step):
             )
             + (_("; it has the same keys as before the bump") if self.bump else ""),
             _("only the staged data is changed") if self.itself else _("the copy is deleted"),
-            outline=outline_of(remove),
         )
 
 

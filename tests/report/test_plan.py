@@ -31,10 +31,12 @@ def test_the_reset_of_three_hosts_has_the_runbooks_commands_in_80_lines():
         "etcd1, etcd2, etcd3: stop and fence etcd",
         "docker stop -t 30 etcd",
         "mv /var/lib/etcd/member $DIR/original/member",
-        "docker run --name=etcd-quarantine-$RUN --network=none",
-        "--force-new-cluster",
+        "with --force-new-cluster and without a network",
+        "its revision is raised by",
+        "mv $DIR/reset/member /var/lib/etcd/member",
         "docker start etcd",
         "etcdctl member add etcd-node2",
+        "rancher/mirrored-coreos-etcd",
         "--initial-cluster-state=existing",
         "etcdctl member add etcd-node3",
     ]
@@ -64,7 +66,7 @@ def test_each_outlined_docker_and_mv_command_is_in_the_steps_script(wal):
             if isinstance(command, str) and command.startswith(("docker ", "mv ")):
                 assert command in script or command in by_name
                 compared += 1
-    assert compared > 20
+    assert compared > 15
 
 
 @pytest.mark.parametrize(
@@ -80,7 +82,7 @@ def test_each_outlined_docker_and_mv_command_is_in_the_steps_script(wal):
 def test_no_runtime_shows_guards_or_flushes(survey, method):
     text = screen(survey, "plan", "--method", method)
     assert "$DIR/original/member" in text
-    assert not re.search(r"\|\||sync -f|umask|\$\(", text)
+    assert not re.search(r"\|\||sync -f|umask|\$\(|dd of=|mv \$DIR/\w+ \$DIR", text)
 
 
 @pytest.mark.parametrize("options", [(), DEAD], ids=["undetermined", "declared-dead"])
