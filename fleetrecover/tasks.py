@@ -123,7 +123,7 @@ def survey(_: Any, inventory: Text = None) -> None:
 def diagnose(_: Any, inventory: Text = None, dead: Text = None, survivor: Text = None) -> None:
     """2. Show the verdict, the survivor and the possible data loss (read only)."""
     settings.by_hand = again(dead, survivor)
-    program(inventory, "diagnose", *named(dead, survivor), then=f"plan{again(dead, survivor)}")
+    program(inventory, "diagnose", *named(dead, survivor))
 
 
 @runbook_task

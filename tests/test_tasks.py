@@ -8,7 +8,8 @@ import re
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -21,11 +22,15 @@ from fleetrecover.cli.subcommands import recovery
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.flows import single_step
+from fleetrecover.planning.plan import RevisionAction, RevisionChange
 from fleetrecover.planning.planner import make_plan
+from fleetrecover.records.documents import plan_document
+from fleetrecover.records.journal import Journal
 from fleetrecover.records.results import StepResult
 from fleetrecover.remote.credentials import Account, Credentials, SecretKind
 from fleetrecover.steps import AddMember
 from tests.fakes.nodes import FakeFleet
+from tests.fakes.recovery import planned
 from tests.golden.fleets import lost
 from tests.golden.stage import Situation, acted
 
@@ -226,6 +231,30 @@ def test_read_only_tasks_also_name_the_next_task(
         assert capsys.readouterr().err.endswith("next: `fab diagnose`\n")
         with pytest.raises(SystemExit):
             tasks.diagnose.body(None, dead="n3")
-        assert capsys.readouterr().err.endswith("next: `fab plan --dead n3`\n")
+        assert capsys.readouterr().out.endswith("Next: `fab plan --dead n3` shows every step.\n")
         tasks.plan.body(None, dead="n3")
         assert "next: `fab fence --dead n3` (record run state, on n1)\n" in capsys.readouterr().err
+
+
+def test_a_run_is_confirmed_once_and_again_only_if_its_plan_has_changed(tmp_path, monkeypatch) -> None:
+    monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path))
+    fleet, options = FakeFleet.broken(3, wiped=2), RecoverOptions(method="reset")
+    diagnosis, first = planned(fleet, options)
+    document = plan_document(fleet.survey(), diagnosis, first)
+    fleet.do(first.stage("fence").steps)
+    _, second = planned(fleet, options)
+    assert not single_step._is_confirmed(second), "another workstation has no journal"
+    with closing(Journal.open(first.cluster, first.run)) as journal:
+        journal.write("begin", survivor=first.survivor, plan=document)
+    asked = []
+    for task in ("keep-data", "reset", "start", *("member-add", "join", "start", "promote") * 2):
+        _, plan = planned(fleet, options)
+        asked.append(not single_step._is_confirmed(plan))
+        fleet.do(single_step.ready(plan, task, None)[0])
+    assert not any(asked)
+    for changed in (
+        {"survivor": "n2"},
+        {"left_out": {"n3": "dead"}},
+        {"revision": RevisionChange(RevisionAction.KEEP)},
+    ):
+        assert not single_step._is_confirmed(replace(second, **changed))

@@ -39,14 +39,21 @@ from fleetrecover.survivor.choice import CONDITION, Choice, ProofKind
 
 
 def print_diagnosis(
-    out: Console, survey: Survey, diagnosis: Diagnosis, *, whole: bool = False, again: str = "fleetrecover diagnose"
+    out: Console,
+    survey: Survey,
+    diagnosis: Diagnosis,
+    *,
+    whole: bool = False,
+    again: str = "fleetrecover diagnose",
+    next_step: str | None = None,
 ) -> None:
     """Print the verdict, the hosts, the survivor, the data loss, the findings and the next command.
 
     `whole` prints every detail. Otherwise notes and warnings give way on a small terminal. The hosts, errors, the data
-    loss and the way out of a blocked recovery never do. `again` is the command that was typed.
+    loss and the way out of a blocked recovery never do. `again` is the command that was typed, and `next_step` replaces
+    the last line.
     """
-    next_step = what_next(diagnosis, non_voters(survey), len(survey.nodes), rke=is_rke(survey))
+    next_step = next_step or what_next(diagnosis, non_voters(survey), len(survey.nodes), rke=is_rke(survey))
     if not whole:
         diagnosis = _said_once(out, survey, diagnosis)
     findings = _listed(diagnosis) if whole else _beside_data_loss(diagnosis)

@@ -1,9 +1,11 @@
 """From a workstation that has never seen the nodes, with an account that has only a password."""
 
 import os
+import re
 import secrets
 import shlex
 import sys
+import tomllib
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
@@ -13,12 +15,13 @@ import pytest
 from fleetrecover.lab import systemd
 from tests.e2e.newcomer import Screen, newcomer_fixture  # noqa: F401 - a fixture
 from tests.e2e.scenes import lose_two
-from tests.terminal import on_terminal
+from tests.e2e.tool import ROOT, state_of
+from tests.terminal import commands_in, on_terminal
 
 pytestmark = pytest.mark.lab
 
 HOST_KEYS, LOGIN, SUDO = r"\(yes/no\)\? ", r"SSH password for \S+: ", r"\[sudo\] password for \S+: "
-CONFIRM = r'Type "prod" to continue: '
+CONFIRM, DEAD = r'Type "\S+" to continue: ', "Type their names to declare them dead: "
 
 
 FAILLOCK = b"""auth requisite pam_faillock.so preauth deny=3
@@ -61,7 +64,7 @@ class Workstation:
 
     def __init__(self, home, password, lab, typos=()):
         self.home, self.password, self.leaks, self.seen = home, password, set(), set()
-        self.typos = iter(typos)
+        self.typos, self.dead = iter(typos), ""
         self.hosts = {Path(f"/proc/{host.pid}/ns/pid").readlink() for host in lab.hosts}
         (home / ".ssh").mkdir(parents=True)
         (home / "passwd").write_text(f"root:x:0:0::{home}:/bin/sh\n")
@@ -73,7 +76,8 @@ class Workstation:
         answers = answers or {
             HOST_KEYS: "yes\n",
             LOGIN: lambda: f"{next(self.typos, self.password)}\n",
-            CONFIRM: "prod\n",
+            CONFIRM: lambda: tomllib.loads((self.home / "hosts.toml").read_text())["cluster"] + "\n",
+            DEAD: lambda: f"{self.dead}\n",
         }
         env = {"PATH": os.environ["PATH"], "HOME": str(self.home), "TERM": "xterm", "TMPDIR": str(self.home)}
         print(f"$ {line}")
@@ -98,7 +102,63 @@ class Workstation:
                         self.leaks.add(path)
 
 
-@pytest.mark.skipif(not systemd.PROGRAM.exists(), reason="systemd is not installed on this machine")
+NEEDS_SYSTEMD = pytest.mark.skipif(not systemd.PROGRAM.exists(), reason="systemd is not installed on this machine")
+
+
+def logins(lab, host):
+    return lab.shell(host, "cat /var/log/sshd.log").count("Accepted password for ops")
+
+
+@NEEDS_SYSTEMD
+def test_the_readmes_command_is_the_whole_job_with_two_machines_off(newcomer, tmp_path):
+    """Only the address is replaced. The password is typed twice, because the first has a typo."""
+    lab, _ = newcomer(3, "3.2.21", runtime="docker-systemd")
+    password = secrets.token_hex(12)
+    only_passwords(lab, password)
+    written = lab.client().fill("/before/", 100)
+    assert lab.client().verify(written, "etcd1").whole
+    workstation = Workstation(tmp_path / "home", password, lab, typos=["mistyped"])
+    lab.power_off("etcd2", "etcd3")
+    [line] = re.findall(r"(?m)^(fleetrecover recover --from \S+)", (ROOT / "README.md").read_text())
+    workstation.dead = "node2, node3"
+
+    done = workstation.type(line.replace("10.0.0.11", lab.hosts[0].address))
+    assert (done.code, done.asked) == (10, (HOST_KEYS, LOGIN, LOGIN, DEAD, CONFIRM))
+    assert lab.client().verify(written, "etcd1").whole
+    assert "fleetrecover recover --dead node3" in commands_in(done.text)
+    assert tomllib.loads((workstation.home / "hosts.toml").read_text())["ssh"] == {"user": "ops", "sudo": True}
+    assert (logins(lab, "etcd1"), lab.shell("etcd1", "faillock --user ops").count(" V\n")) == (1, 1)
+    assert (workstation.seen, workstation.leaks) == ({"host", "workstation"}, set())
+
+
+@NEEDS_SYSTEMD
+@pytest.mark.slow
+def test_only_the_names_of_all_silent_hosts_declare_them_dead_and_the_inventory_is_kept(newcomer, tmp_path):
+    lab, _ = newcomer(3, runtime="docker-systemd")
+    password = secrets.token_hex(12)
+    only_passwords(lab, password)
+    workstation = Workstation(tmp_path / "home", password, lab)
+    lab.power_off("etcd2", "etcd3")
+    before, line = state_of(lab, "etcd1"), f"fleetrecover recover --from ops@{lab.hosts[0].address}"
+
+    workstation.dead = "node2"
+    refused = workstation.type(line)
+    assert (refused.code, refused.asked) == (12, (HOST_KEYS, LOGIN, DEAD))
+    inventory = (workstation.home / "hosts.toml").read_text()
+    for option in ("--json", "--yes any"):
+        unasked = workstation.type(f"{line} {option}")
+        assert (unasked.code, unasked.asked) == (12, (LOGIN,))
+    other = workstation.type("fleetrecover recover --from ops@127.0.0.1")
+    assert (other.code, other.asked, "hosts.toml already exists" in other.text) == (3, (), True)
+    assert state_of(lab, "etcd1") == before
+
+    workstation.dead = "node3 node2"
+    assert workstation.type(line).code == 10
+    assert (workstation.home / "hosts.toml").read_text() == inventory
+
+
+@NEEDS_SYSTEMD
+@pytest.mark.slow
 def test_with_a_password_and_one_typo_the_printed_commands_bring_every_key_back_for_good(newcomer, tmp_path):
     lab, _ = newcomer(3, runtime="docker-systemd")
     password = secrets.token_hex(12)
@@ -106,15 +166,16 @@ def test_with_a_password_and_one_typo_the_printed_commands_bring_every_key_back_
     written = lose_two(lab)
     workstation = Workstation(tmp_path / "home", password, lab, typos=["mistyped"])
 
-    line, asked = f"fleetrecover init --from ops@{lab.hosts[0].address} --cluster prod", []
-    for _ in range(4):  # init, init --sudo, diagnose, recover
-        done = workstation.type(line)
-        asked.append(sorted(done.asked))
-        if line.startswith("fleetrecover recover"):
-            break
-        [line] = Screen(done.code, done.text).commands
-    assert done.code == 0
-    assert asked == [[LOGIN, LOGIN, HOST_KEYS], [LOGIN], [LOGIN, HOST_KEYS], [LOGIN, CONFIRM]]
+    init = workstation.type(f"fleetrecover init --from ops@{lab.hosts[0].address} --cluster prod")
+    [line] = Screen(init.code, init.text).commands
+    diagnose = workstation.type(line)
+    [line] = Screen(diagnose.code, diagnose.text).commands
+    recover = workstation.type(line)
+    assert [(done.code, sorted(done.asked)) for done in (init, diagnose, recover)] == [
+        (0, [LOGIN, LOGIN, HOST_KEYS]),
+        (11, [LOGIN, HOST_KEYS]),
+        (0, [LOGIN, CONFIRM]),
+    ]
     assert failures(lab) == [1, 0, 0]
 
     for host in lab.hosts:
@@ -145,3 +206,12 @@ def test_ctrl_c_at_a_prompt_restores_the_echo_and_fabrics_prompts_are_used(newco
     fabrics = {"with SSH auth: ": f"{password}\n", "config value: ": f"{password}\n", LOGIN: "\n", SUDO: "\n"}
     done = workstation.type("fab --prompt-for-login-password --prompt-for-sudo-password survey verify", fabrics)
     assert (done.code, sorted(done.asked)) == (0, ["config value: ", "with SSH auth: "])
+
+
+@pytest.mark.slow
+def test_an_account_that_sudo_refuses_is_told_what_it_may_not_use(newcomer):
+    lab, operator = newcomer(1)
+    refused = operator.type(f"fleetrecover init --from nosudo@{lab.hosts[0].address}")
+    said = " ".join(refused.text.split())
+    assert (refused.code, "may not use `docker`" in said, "sudo failed" in said) == (3, True, True)
+    assert not (operator.home / "hosts.toml").exists()

@@ -11,6 +11,7 @@ import pytest
 
 from tests.e2e.outages import assert_whole
 from tests.e2e.scenes import lose_two
+from tests.terminal import on_terminal
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(900)]
 
@@ -84,4 +85,15 @@ def test_hosts_without_a_container_are_matched_although_ssh_uses_another_address
     finally:
         for name, address in others.items():
             lab.shell(name, f"ip address del {address}/26 dev eth0")
+    assert_whole(lab, tool, acknowledged)
+
+
+def test_on_a_terminal_the_block_asks_once_and_says_when_a_voter_takes_the_quorum(fleet, tmp_path):
+    lab, tool = fleet(3, "3.2.21")
+    acknowledged = lose_two(lab)
+    env = tool.environment | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
+    tasks = BLOCK.rpartition("fleetrecover recover")[0]
+    done = on_terminal(["bash", "-ec", tasks], {"to continue: ": f"{lab.name}\n"}, env=env, cwd=tmp_path)
+    assert (done.code, len(done.asked), done.text.count("takes no writes from now")) == (0, 1, 1)
+    tool.recover(lab.name)
     assert_whole(lab, tool, acknowledged)

@@ -102,6 +102,7 @@ def diagnose(
                 _("--trial boots copies on the nodes, but --from connects to no node"), hint=_("leave one of them out")
             )
         raise typer.Exit(diagnose_file(origin, recover_options(dead, survivor, base=base, accept_damage=accept_damage)))
+    from fleetrecover.cluster.options import Remedy
     from fleetrecover.diagnosis.diagnose import diagnose as judge
     from fleetrecover.flows.observe import concluded, survey_for
     from fleetrecover.records.documents import diagnosis_document
@@ -126,7 +127,10 @@ def diagnose(
             diagnosis_document(found, diagnosis) | ({"trial": [asdict(each) for each in trials]} if trial else {})
         )
     else:
-        print_diagnosis(settings.out, found, diagnosis, whole=settings.verbose)
+        next_step = None
+        if settings.by_hand is not None and diagnosis.remedy in (Remedy.RESET, Remedy.START, Remedy.REPAIR):
+            next_step = _("Next: `fab plan{options}` shows every step.", options=settings.by_hand)
+        print_diagnosis(settings.out, found, diagnosis, whole=settings.verbose, next_step=next_step)
         for each in trials:
             _print_trial(each)
     raise typer.Exit(diagnosis.verdict.exit_code)
@@ -397,19 +401,20 @@ def verify() -> None:
 
 @app.command(hidden=True)
 def step(
-    task: str,
+    task: Annotated[
+        str, typer.Argument(metavar="TASK", help=_("fence, keep-data, reset, start, member-add, join or promote."))
+    ],
     host: Annotated[str | None, typer.Option("--host", metavar="NAME", help=_("Only on this host."))] = None,
     dead: Dead = None,
     survivor: Survivor = None,
     yes: Yes = None,
 ) -> None:
     """Run one kind of step, as the `fab` tasks do."""
-    from fleetrecover.flows.single_step import do_next, named, ready, what_next
+    from fleetrecover.flows.single_step import _is_confirmed, do_next, named, ready, what_next
+    from fleetrecover.report.confirmation import print_summary
     from fleetrecover.report.console import print_stages, print_steps
-    from fleetrecover.report.data_loss import data_loss
-    from fleetrecover.report.overview import print_labelled
     from fleetrecover.report.tables import prose
-    from fleetrecover.steps import Stage
+    from fleetrecover.steps import AddMember, Stage
 
     result_text = ""
     done: list[str] = []
@@ -426,8 +431,15 @@ def step(
             print_stages(settings.err, [Stage(task, title, (chosen,))], steps=False, commands_of=survey.fleet)
         else:
             print_steps(settings.err, title, chosen, survey.fleet)
-        print_labelled(settings.err, _("Data loss"), data_loss(survey, diagnosis))
-        ask(survey.fleet.cluster, yes)
+        adds_voter = any(isinstance(each, AddMember) and not each.learner for each in chosen)
+        if adds_voter and len(survey.healthy) == 1:
+            say(_("The cluster takes no writes from now until `fab join` has started the new voter."))
+        cluster, answer = survey.fleet.cluster, yes
+        if not _is_confirmed(plan):
+            print_summary(settings.err, survey, diagnosis, plan)
+        elif yes is None:
+            answer = cluster
+        ask(cluster, answer)
 
     with open_fleet() as (fleet, transport), _repeating(task, survivor):
         with_words = replace(environment(fleet, transport, yes, task), confirm=confirm)
