@@ -27,6 +27,7 @@ from fleetrecover.planning.instances import survivor_without_instance, with_surv
 from fleetrecover.planning.new_hosts import Made, OldMember, data_places, from_rke_settings, from_templates
 from fleetrecover.remote import look_at
 from fleetrecover.runtime import RkeEtcd, kind_of, named_by_unit, runtime_of, with_flags, with_image
+from fleetrecover.runtime.portable import _passwords
 from fleetrecover.snapshots import definitions
 from fleetrecover.snapshots.advice import reachable
 from fleetrecover.snapshots.archive import Attachments
@@ -36,6 +37,7 @@ from fleetrecover.snapshots.store import obtain
 from fleetrecover.snapshots.transfer import silent
 from fleetrecover.survey.prerequisites import with_donors, with_instances
 from fleetrecover.survey.reader import NodeReader
+from fleetrecover.util._secrets import remember
 from fleetrecover.util.parsing import load_json
 from fleetrecover.util.signals import scratch
 
@@ -68,6 +70,7 @@ class DefinitionFinder:
             settings = replace(self.source, image=self.image or self.source.image)
             self._check_rke(settings, targets)
             return from_rke_settings(survey, seats, targets, settings, self._system)
+        remember(*(password for each in self.source for password in _passwords(each.definition)))
         templates = [
             replace(each, definition=with_image(each.definition, self.image)) if self.image else each
             for each in self.source

@@ -18,6 +18,7 @@ from fleetrecover import bounds
 from fleetrecover.errors import InputError
 from fleetrecover.language import _
 from fleetrecover.language.stored import templates_of, with_templates
+from fleetrecover.util._secrets import without_secrets
 from fleetrecover.util.clock import now
 from fleetrecover.util.documents import OverLimit, parse_json
 from fleetrecover.util.files import read_bytes
@@ -58,6 +59,7 @@ class Journal:
 
     def write(self, event: str, **fields: Any) -> None:
         """Append one event. `fields` must be JSON-serializable."""
+        fields = without_secrets(fields)  # first, so that no template is stored of a text that had one
         templates = templates_of(fields)
         line = dumps(
             {"at": now(), "run": self.run, "event": event, **fields, **({TEMPLATES: templates} if templates else {})}

@@ -12,6 +12,7 @@ from typing import Any
 from fleetrecover import bounds
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.language import _
+from fleetrecover.util._secrets import without_secrets
 from fleetrecover.util.documents import parse_json
 from fleetrecover.util.files import read_text
 from fleetrecover.util.text import dumps
@@ -49,6 +50,7 @@ def digest(document: Mapping[str, Any]) -> str:
 
 def plan_text(document: Mapping[str, Any]) -> str:
     """Return the text that `plan -o` writes. It includes a digest, so that an edited file is never mistaken for the plan."""
+    document = without_secrets(document)
     return dumps({**document, "digest": digest(document)}, indent=2) + "\n"
 
 

@@ -64,8 +64,10 @@ def open_transport(
         credentials.take_from(dict(os.environ))
     if fleet.etcd.user:
         from fleetrecover.remote.etcd_login import LoginTransport, read_password  # noqa: PLC0415 - rarely needed
+        from fleetrecover.util._secrets import remember  # noqa: PLC0415
 
         password = read_password(fleet.etcd)  # first, so that its prompt does not mix with one for an SSH key
+        remember(password)
         return LoginTransport(_ssh_transport(fleet, asked, credentials, report), fleet.etcd.user, password)
     return _ssh_transport(fleet, asked, credentials, report)
 

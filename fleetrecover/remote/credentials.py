@@ -23,6 +23,7 @@ from pathlib import Path
 from fleetrecover import bounds
 from fleetrecover.errors import InputError
 from fleetrecover.language import _, formatted
+from fleetrecover.util._secrets import remember
 from fleetrecover.util.files import read_text
 from fleetrecover.util.text import visible
 
@@ -115,6 +116,7 @@ class Credentials:
             raise InputError(_("{source}: a password must be one line of text", source=source))
         if value:
             self._given[kind] = value
+            remember(value)
 
     @property
     def were_needed(self) -> bool:
@@ -206,6 +208,7 @@ class Credentials:
         if record.refused:
             question = formatted("{}\n{}", _("Permission denied. Try again, or press Enter to skip."), question)
         answer = prompt(question, False)
+        remember(answer)
         if answer and answer not in record.refused:
             return answer
         record.given_up = True

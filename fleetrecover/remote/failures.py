@@ -106,10 +106,8 @@ def _proxy_failed(target: Target, where: str, proxy_output: str) -> Unreachable:
     return Unreachable(
         target.label,
         _("{location}: ProxyCommand failed to connect{shown}", location=where, shown=shown),
-        hint=_(
-            "check that `{proxy_command} </dev/null` prints a line that starts with SSH-2.0",
-            proxy_command=target.proxy_command,
-        ),
+        # The command may have a password in it, and a hint is stored in the journal.
+        hint=_("{command}. `fleetrecover hosts` shows its ProxyCommand", command=try_it(target)),
     )
 
 

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any
 from fleetrecover import limits
 from fleetrecover.errors import InputError, UsageError
 from fleetrecover.language import _
+from fleetrecover.util._secrets import without_secrets
 from fleetrecover.util.text import dumps
 
 if TYPE_CHECKING:
@@ -70,7 +71,7 @@ class Lines:
             return
         from fleetrecover.util.clock import now  # noqa: PLC0415 - few write lines
 
-        line = dumps({"schema": SCHEMA, "at": now(), "event": event, **fields}).encode() + b"\n"
+        line = dumps({"schema": SCHEMA, "at": now(), "event": event, **without_secrets(fields)}).encode() + b"\n"
         lost: list[str] = []
         with self._lock:
             for fd, name in tuple(self._targets.items()):

@@ -32,6 +32,7 @@ from fleetrecover.snapshots.archive import MAX_SIZE
 from fleetrecover.snapshots.catalogue import S3, SnapshotCopy, SnapshotState
 from fleetrecover.snapshots.store import StoreError, inspected, is_snapshot_name, obtain_copy
 from fleetrecover.snapshots.transfer import Content, Obtained, Progress, silent
+from fleetrecover.util._secrets import remember
 
 DOWNLOADS = 3
 """A listing downloads and verifies this many of the latest objects. The others are verified when they are restored."""
@@ -310,6 +311,7 @@ def _connect(settings: S3Settings) -> Any:
         response_checksum_validation="when_required",
         s3={"addressing_style": {None: "auto", True: "path", False: "virtual"}[settings.path_style]},
     )
+    remember(keys.secret_key, keys.token)
     session = boto3.Session(keys.access_key, keys.secret_key, keys.token, settings.region)
     verify = str(settings.ca_file) if settings.ca_file else None
     client = session.client(

@@ -82,17 +82,17 @@ NO_QUESTION = {r"\(yes/no.*\? ": "no\n"}
 """A command that has the inventory's known_hosts is not asked about the host's key."""
 
 
-@types("ssh {} true", "ssh -v {}", "{} </dev/null")
+@types("ssh {} true", "ssh -v {}")
 def test_a_failed_connection_is_reproduced_and_works_once_its_cause_is_gone(workstation):
     lab, address = workstation.lab, workstation.lab.hosts[0].address
     workstation.set(port=2222)
     [connect] = workstation.advised("ssh ")
     assert "Connection refused" in type_line(connect).text
     workstation.config.write_text("ProxyCommand busybox nc %h %p\n")
-    [proxy] = workstation.advised("busybox nc ")
+    assert workstation.advised("ssh ") == [connect]
+    assert "busybox nc" in workstation.tool.run("hosts").out
     workstation.config.write_text("")
     with changed(lab, SECOND_SSHD, "kill $(cat /run/second.pid)"):
-        assert "SSH-2.0" in type_line(proxy).text
         assert type_line(connect, NO_QUESTION).code == 0
     workstation.set(port=22, user="nobody")
     [verbose] = workstation.advised("ssh -v ")

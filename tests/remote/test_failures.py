@@ -178,7 +178,8 @@ def test_a_failed_login_with_a_pkcs11_provider_suggests_ssh_add() -> None:
 def test_a_failed_proxy_command_is_reported_with_its_output() -> None:
     error = failures.unreachable(target(proxy_command="nc h 1"), EOFError(), 5, "line one\nno route")
     assert "ProxyCommand failed to connect: no route" in error.message
-    assert "`nc h 1 </dev/null`" in str(error.hint)
+    assert "`fleetrecover hosts`" in str(error.hint)
+    assert "nc h 1" not in f"{error.message} {error.hint}", "a ProxyCommand may have a password in it"
 
 
 # --- and where they are raised

@@ -34,6 +34,7 @@ from fleetrecover.remote.config.resolve import (
 )
 from fleetrecover.remote.config.tokens import Tokens, without_tilde
 from fleetrecover.remote.credentials import Account, SecretKind
+from fleetrecover.util._secrets import remember
 
 DEFAULT_PORT = 22
 _GATEWAY = re.compile(r"(?:(?P<user>.+)@)?(?:\[(?P<bracketed>[^\[\]]+)\]|(?P<host>[^:@\[\]]+))(?::(?P<port>\d+))?")
@@ -210,6 +211,10 @@ class TargetResolver:
             jump=jump or "",
         )
         command = found.one("proxycommand") if jump is None else None
+        if command:
+            from fleetrecover.docker.argv import _passwords_in  # noqa: PLC0415 - rarely needed
+
+            remember(*_passwords_in(tokens.command(command)))  # its shell may quote it in an error
         timeout = self.fleet.ssh.connect_timeout
         if timeout == limits.CONNECT:
             timeout = _seconds(found.one("connecttimeout") or "") or timeout

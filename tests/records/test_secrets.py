@@ -1,0 +1,77 @@
+"""A password that the process has met is in nothing that it writes."""
+
+from __future__ import annotations
+
+import json
+import shlex
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from fleetrecover.docker.argv import _passwords_in, _passwords_of, from_argv, masked, to_argv
+from fleetrecover.language import _
+from fleetrecover.records.journal import Journal, read_events
+from fleetrecover.records.saved_plan import plan_text, read_plan
+from fleetrecover.remote.credentials import Credentials, SecretKind
+from fleetrecover.report.events import Lines
+from fleetrecover.util._secrets import remember, without_secrets
+
+PASSWORD = "planted4c1d"
+
+
+@pytest.mark.parametrize("password", [PASSWORD, f'{PASSWORD}\'s "x"\\'])
+def test_a_known_password_is_in_no_journal_log_or_plan(tmp_path: Path, password: str) -> None:
+    Credentials().give(SecretKind.SUDO, password, source="test")
+    fields = {
+        "error": _("{node}: {reason}", node="n1", reason=f"bad {password}"),
+        "deep": [{"script": f"login {shlex.quote(password)}", "json": json.dumps(password), "path": Path(password)}],
+    }
+    journal, log = Journal.open("prod", "r1", tmp_path), Lines(pytest.fail)
+    log.to_file(tmp_path / "log")
+    journal.write("note", **fields)
+    log.write("note", **fields)
+    journal.close()
+    (tmp_path / "plan").write_text(plan_text({"run": "r1", "fingerprint": "f", "notes": [fields["error"]]}))
+    for path in (journal.path, tmp_path / "log", tmp_path / "plan"):
+        assert PASSWORD not in path.read_text()
+    assert read_events(journal.path, translatable=True)[0]["error"] == "n1: bad ***"
+    assert read_plan(tmp_path / "plan").run == "r1"
+
+
+def test_a_short_or_ordinary_password_does_not_garble_other_words() -> None:
+    remember("etcd", "x", "2380", "node")
+    document = {"node": "etcd on node1 at x:23801", "text": "user:2380 node"}
+    assert without_secrets(document) == {"node": "etcd on node1 at x:23801", "text": "user:*** ***"}
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        [f"--health-cmd=redis-cli -a {PASSWORD} ping", "img"],
+        [f"--env=ETCD_ROOT_PASSWORD=/{PASSWORD}", "img"],
+        [f"--label=note=use {PASSWORD}", f"--env=ETCD_ROOT_PASSWORD={PASSWORD}", "img", "sh", "-c", f"in {PASSWORD}"],
+        [f"--mount=type=volume,dst=/d,volume-opt=o=password={PASSWORD}", "img"],
+        [f"--label=job=etcdctl --user root:{PASSWORD} defrag", "img"],
+        ["img", "etcdctl", "--user", f"root:{PASSWORD}"],
+        ["img", "sh", "-c", f"curl -u root:{PASSWORD} localhost"],
+    ],
+)
+def test_a_password_is_masked_in_any_field_of_a_definition(options: list[str]) -> None:
+    spec = from_argv(["docker", "run", *options])
+    assert PASSWORD in " ".join(to_argv(spec))
+    assert PASSWORD not in repr(masked(spec))
+
+
+def test_names_and_addresses_are_not_taken_for_passwords() -> None:
+    command = ("etcd", "--initial-cluster=keystone=https://a:2380", "--key-file=/k.pem", "--user", "1000:1000")
+    spec = from_argv(["docker", "run", "--env=MY_IP=10.0.0.1", "--env=ETCD_INITIAL_CLUSTER_TOKEN=production", "img"])
+    assert masked(replace(spec, command=command)).command == command
+    assert _passwords_of(replace(spec, command=command)) == set()
+
+
+@pytest.mark.parametrize(
+    "command", ["sshpass -p {} ssh -W %h:%p jump", "env SSHPASS={} ssh jump", "ncat --proxy-auth me:{} %h %p"]
+)
+def test_the_password_of_a_proxy_command_is_found(command: str) -> None:
+    assert _passwords_in(command.format(PASSWORD)) == {PASSWORD}
