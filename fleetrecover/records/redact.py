@@ -34,7 +34,9 @@ COMMON = frozenset(
 )
 """Words that are kept, because Docker, etcd or systemd give them a meaning or they are too common to identify anyone."""
 PUBLIC = ("docker.io", "quay.io", "gcr.io", "registry.k8s.io", "k8s.gcr.io", "ghcr.io", "localhost")
-_FOUR = re.compile(r"(?<![\w.])\d{1,3}(?:\.\d{1,3}){3}(?![\w.]*\.?\w)")
+_FOUR = re.compile(r"(?<![\dv])(?<!\d\.)\d{1,3}(?:\.\d{1,3}){3}(?!\.?\d|\.in-addr)")
+_DASHED = re.compile(r"(?<=[A-Za-z]-)\d{1,3}(?:-\d{1,3}){3}(?!-?\d)")
+"""An address in a name, as in RKE's `kube-etcd-10-1-2-3.pem` or AWS's `ip-10-1-2-3`."""
 _SIX = re.compile(r"(?<![\w:.])(?=[0-9A-Fa-f:]*:[0-9A-Fa-f:]*:)[0-9A-Fa-f:]{3,39}(?![\w:])")
 
 
@@ -99,14 +101,42 @@ class Redactor:
 
     def __call__(self, text: str) -> str:
         """Return the text with every name and address replaced."""
-        for pattern in (_FOUR, _SIX):
-            text = pattern.sub(lambda found: self.addresses.get(_canonical(found[0]) or "", found[0]), text)
-        return self._words.sub(lambda found: self.names[found[0]], text) if self.names else text
+        text = _SIX.sub(lambda found: self.addresses.get(_canonical(found[0]) or "", found[0]), text)
+        return self._pattern.sub(lambda found: self._placeholders[found[0]], text)
 
     @cached_property
-    def _words(self) -> re.Pattern[str]:
-        longest = sorted(self.names, key=len, reverse=True)
-        return re.compile(rf"(?<![A-Za-z0-9])(?:{'|'.join(map(re.escape, longest))})(?![A-Za-z0-9])")
+    def _spelled(self) -> dict[str, str]:
+        """The placeholder of each spelling of each address, in the same spelling."""
+        found: dict[str, str] = {}
+        for address, stand_in in self.addresses.items():
+            found.update(zip(_spellings(address), _spellings(stand_in), strict=True))
+        return found
+
+    @cached_property
+    def _placeholders(self) -> dict[str, str]:
+        return {**self._spelled, **self.names}
+
+    @cached_property
+    def _pattern(self) -> re.Pattern[str]:
+        """One pattern for both, because a name can hold an address, and an address can begin with a name."""
+        return re.compile(
+            rf"(?<![0-9])(?:{_any_of(self._spelled)})(?![0-9])|(?<![A-Za-z0-9])(?:{_any_of(self.names)})(?![A-Za-z0-9])"
+        )
+
+
+def _any_of(words: Iterable[str]) -> str:
+    """Return an expression that matches the longest of these words; one that never matches if there is none."""
+    return "|".join(map(re.escape, sorted(words, key=len, reverse=True))) or "(?!)"
+
+
+def _spellings(address: str) -> list[str]:
+    """Return the forms that an address takes in texts, file names, host names and URLs, except those that _SIX matches."""
+    parsed = ipaddress.ip_address(address)
+    if parsed.version == 4:
+        forms = [address.replace(".", separator) for separator in ".-_"]
+    else:
+        forms = [form.replace(":", between) for form in (address, parsed.exploded) for between in ("-", "_", "%3A")]
+    return [*forms, parsed.reverse_pointer]
 
 
 def redacted(survey: Survey, redactor: Redactor) -> Survey:
@@ -185,6 +215,8 @@ _NAMING = frozenset(
 """JSON keys whose value is the name of a host or member, or a list of such names."""
 _OTHERS = frozenset({"stages", "checks", "container", "containers", "managers", "certificates"})
 """JSON keys of objects whose `name` is not that of a host or member."""
+_OWN_EVENTS = ("stage", "command", "unknown")
+"""Events whose `name` is that of one of our stages or commands."""
 
 
 def _named(document: Any) -> Iterator[str]:
@@ -195,7 +227,7 @@ def _named(document: Any) -> Iterator[str]:
     if not isinstance(document, dict):
         return
     for key, value in document.items():
-        if key in _NAMING:
+        if key in _NAMING and not (key == "name" and document.get("event") in _OWN_EVENTS):
             values = [value] if isinstance(value, str) else value if isinstance(value, list) else []
             yield from (text for text in values if isinstance(text, str) and text)
         if key == "left_out" and isinstance(value, dict):
@@ -247,9 +279,9 @@ def _numbered(words: Iterable[str], kind: str) -> dict[str, str]:
 
 
 def _addresses(text: str) -> Iterator[str]:
-    for pattern in (_FOUR, _SIX):
+    for pattern in (_FOUR, _DASHED, _SIX):
         for found in pattern.findall(text):
-            address = _canonical(found)
+            address = _canonical(found.replace("-", "."))
             if address is not None:
                 yield address
 
