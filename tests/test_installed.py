@@ -144,3 +144,8 @@ def test_the_wheel_is_complete_with_the_oldest_declared_versions(tmp_path):
     (tmp_path / "fabfile.py").write_text("from fleetrecover.tasks import *\n")
     assert len(re.findall(r"(?m)^  [a-z-]+ +\d+\. ", run("fab", "--list"))) == 13
     assert "undetermined" in run("fab", "diagnose", code=12)
+
+    # The commands above retry nothing, and only a retry uses most of tenacity.
+    said(sys.executable, "-m", "pip", "--python", str(venv / "bin/python"), "install", "--no-compile", "pytest")
+    shutil.copy(ROOT / "tests/remote/test_retry.py", tmp_path)
+    assert " passed" in run("python", "-m", "pytest", "-q", "test_retry.py")
