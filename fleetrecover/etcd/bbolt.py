@@ -557,6 +557,17 @@ def _count_keys(read: ReadPages, source: str) -> int:
     return 0
 
 
+def _count_existing_keys(read: ReadPages, source: str) -> int:
+    """Count the keys that exist at the latest revision. The bucket also has their older versions, and deleted keys."""
+    existing: set[int] = set()
+    for key, revision in key_revisions(read, source):
+        if revision is None:
+            existing.discard(hash(key))
+        else:
+            existing.add(hash(key))
+    return len(existing)
+
+
 def writes_plan(source: str, first: bytes = b"", last: bytes = b"\xff") -> Plan[dict[bytes, bytes]]:
     """Plan a read of the last writes between two revisions, given as keys of the bucket `key`.
 

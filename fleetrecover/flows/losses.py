@@ -116,7 +116,11 @@ def losses_of_choice(
         return node is not chosen and _revision(node) > 1 and (node.name in ahead or apart)
 
     source, target = _latest([node for node in survey.nodes if is_given_up(node)]), _latest([chosen])
-    return None if source is None or target is None else _compare(survey, transport, [source], target)
+    if source is None or target is None:
+        return None
+    # Clients already see the keys of a survivor that serves, so those do not come back.
+    keeps_serving = chosen.healthy and not source.node.healthy
+    return _compare(survey, transport, [source], target, only_lost=keeps_serving)
 
 
 def _losses_of_damage(node: NodeFacts) -> Losses | None:
@@ -199,7 +203,12 @@ def _latest(nodes: Sequence[NodeFacts]) -> _MemberData | None:
 
 
 def _compare(
-    survey: Survey, transport: Transport, sources: Sequence[_MemberData], target: _MemberData | _SnapshotFile
+    survey: Survey,
+    transport: Transport,
+    sources: Sequence[_MemberData],
+    target: _MemberData | _SnapshotFile,
+    *,
+    only_lost: bool = False,
 ) -> Losses:
     """Never raises for a failure to read: the list is advice, and must not block a recovery."""
     source, label = ", ".join(each.label for each in sources), target.label
@@ -219,6 +228,8 @@ def _compare(
             else:
                 loader.load_file("target", target.path, label)
             changes = ((key, Effect(effect)) for key, effect in index.execute(_DIFFERENCES))
+            if only_lost:
+                changes = ((key, effect) for key, effect in changes if effect is not Effect.RESTORED)
             return replace(summarize(source, label, changes), notes=notes)
     except FleetRecoverError as error:
         return Losses(source, label, problem=error.message)

@@ -78,6 +78,9 @@ def check_kept(survey: Survey, run: str, accepted: AcceptedLoss) -> None:
                 "permanently; nothing was removed",
                 location=found.where,
                 details=found.told,
+            )
+            + (
+                _(". The loss may be greater ({unknown})", unknown=joined("; ", found.unknown)) if found.unknown else ""
             ),
             hint=_(
                 "to accept the loss: `fleetrecover clean {run} --accept-loss {loss}`{rollback}",

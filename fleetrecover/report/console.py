@@ -370,16 +370,21 @@ def print_follow_up(out: Console, run: str, *, backups: bool, complete: bool = T
 
 
 def print_verification(out: Console, verification: Verification, *, whole: bool, dead: Sequence[str] = ()) -> None:
-    """Print how many checks passed, and the others. `whole` lists every check. No check is held against a `dead` host."""
-    checks = []
-    for check in verification.checks:
-        lacks_only_dead = bool(check.unseen) and set(check.unseen) <= set(dead)
-        checks.append(replace(check, unknown=False) if lacks_only_dead else check)
-    others = [check for check in checks if check.status != "ok"]
-    passed = len(checks) - len(others)
-    prose(
-        out, _("Verify: {passed_count} of {checks_count} checks passed", passed_count=passed, checks_count=len(checks))
+    """Print how many checks passed, and the others. `whole` lists every check. `dead` hosts share one line."""
+    checks = verification.checks
+    statuses = [check.status for check in checks]
+    passed = _(
+        "Verify: {passed_count} of {checks_count} checks passed",
+        passed_count=statuses.count("ok"),
+        checks_count=len(checks),
     )
+    unknown = statuses.count("unknown")
+    prose(out, passed + (_(", {count} unknown", count=unknown) if unknown else ""))
+    others = []
+    for check in checks:
+        lacks_only_dead = check.status == "unknown" and bool(check.unseen) and set(check.unseen) <= set(dead)
+        if check.status != "ok" and not lacks_only_dead:
+            others.append(check)
     print_judgement(out, replace(verification, checks=tuple(checks if whole else others)))
     if dead:
         prose(out, _("Declared dead, and not checked: {hosts}", hosts=", ".join(dead)), then="  ")

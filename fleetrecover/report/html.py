@@ -184,20 +184,26 @@ def _diagnosis(body: Element, found: Mapping[str, Any]) -> None:
 
 def _node(node: Mapping[str, Any]) -> tuple[str, ...]:
     container, etcd, log = node.get("container") or {}, node.get("etcd") or {}, node.get("log") or {}
+    is_seen = bool(node.get("reachable")) and not node.get("error")
+    no_container = _("none") if is_seen else _("unknown")
     return (
         str(node.get("name")),
         _("yes") if node.get("reachable") else _("no: {error}", error=node.get("error")),
-        f"{container.get('name')}: {container.get('state')}" if container else _("none"),
-        (
-            _("{etcd}, healthy", etcd=etcd.get("version"))
-            if etcd.get("healthy")
-            else _("{version}, no leader", version=etcd.get("version"))
-        )
-        if etcd.get("version")
-        else _("not running"),
+        f"{container.get('name')}: {container.get('state')}" if container else no_container,
+        _etcd_state(etcd, container, is_seen=is_seen),
         f"{log.get('term')}, {log.get('index')} ({log.get('commit')})" if log else str(node.get("log_error") or ""),
         str(node.get("revision") if node.get("revision") is not None else ""),
     )
+
+
+def _etcd_state(etcd: Mapping[str, Any], container: Mapping[str, Any], *, is_seen: bool) -> str:
+    if etcd.get("version") and etcd.get("healthy"):
+        return _("{etcd}, healthy", etcd=etcd["version"])
+    if etcd.get("version"):
+        return _("{version}, no leader", version=etcd["version"])
+    if not is_seen:
+        return _("unknown")
+    return _("not responding") if container.get("state") == "running" else _("not running")
 
 
 def _acts(body: Element, acts: Sequence[StepRecord]) -> None:

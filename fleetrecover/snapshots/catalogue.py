@@ -11,7 +11,7 @@ from enum import StrEnum
 
 from fleetrecover._compat import keep_old_names
 from fleetrecover.checks.snapshots import NO_SNAPSHOT
-from fleetrecover.cluster.bumps import without_bumps
+from fleetrecover.cluster.bumps import _revisions_since
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import Rerun, suggest
 from fleetrecover.errors import InputError, Refused
@@ -148,6 +148,7 @@ class LatestData:
     written: datetime | None
     raised: int = 0
     unapplied: tuple[int, int] = field(default=(0, 0), kw_only=True)
+    index: int = field(default=0, kw_only=True)  # the log index at `revision`
 
 
 @dataclass(frozen=True)
@@ -225,7 +226,9 @@ def loss(row: SnapshotRow, best: LatestData | None) -> RestoreLoss | None:
     if revision is not None and revisions is not None and revision < best.raised <= revisions:
         revisions -= best.raised  # the snapshot predates the restore that bumped the revision
     minutes = None if best.written is None else round((best.written - row.time).total_seconds() / 60, 1)
-    return RestoreLoss(None if revisions is None else without_bumps(revisions), minutes)
+    if revision is None or revisions is None:
+        return RestoreLoss(None, minutes)
+    return RestoreLoss(_revisions_since(revision, revision + revisions, best.index - row.first.index), minutes)
 
 
 def select(catalogue: Catalogue, wanted: str) -> SnapshotRow:

@@ -129,7 +129,8 @@ def best_of(survey: Survey, transport: Transport) -> LatestData | None:
     chosen = best_disk(survey) if living else _best_stopped(survey)
     if living and (chosen is None or not _leads(History((chosen,)), History(survey.healthy))):
         revision, name = max(living)
-        return LatestData(name, revision, datetime.now(UTC), revision_bump(survey))
+        index = max(status.commit for status in survey.serving)
+        return LatestData(name, revision, datetime.now(UTC), revision_bump(survey), index=index)
     if chosen is None:
         return None
     known = chosen.status or chosen.db
@@ -146,7 +147,8 @@ def best_of(survey: Survey, transport: Transport) -> LatestData | None:
     # A wiped member's WAL is of another history, however long it is.
     if chosen.db is not None and chosen.log is not None and Replica.of(chosen).has_revisions:
         unapplied = (chosen.db.consistent_index, chosen.log.last.index)
-    return LatestData(chosen.name, known.revision if known else None, written, unapplied=unapplied)
+    index = max(chosen.status.commit if chosen.status else 0, chosen.db.consistent_index if chosen.db else 0)
+    return LatestData(chosen.name, known.revision if known else None, written, unapplied=unapplied, index=index)
 
 
 def _leads(disk: History, serving: History) -> bool:

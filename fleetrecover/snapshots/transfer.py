@@ -102,7 +102,8 @@ def look_inside(path: Path, name: str, plain: Path, *, count_keys: bool = True) 
         checksum = snapshot.verify(database)
         body = size - snapshot.TRAILER if checksum.present else size
         try:
-            db = bbolt.read_facts(snapshot.reader(database), source=name, size=body, count_keys=count_keys, attempts=1)
+            db = bbolt.read_facts(snapshot.reader(database), source=name, size=body, attempts=1)
+            keys = bbolt._count_existing_keys(snapshot.reader(database), name) if count_keys else None
         except FormatError as error:
             if checksum.present and not checksum.sound:
                 raise FormatError(_("its checksum is wrong, and {reason}", reason=error.reason), source=name) from error
@@ -126,7 +127,7 @@ def look_inside(path: Path, name: str, plain: Path, *, count_keys: bool = True) 
         size=size,
         revision=db.revision,
         compact_revision=db.compact_revision,
-        keys=db.keys,
+        keys=keys,
         cluster_version=db.cluster_version,
         auth=db.auth_enabled,
         reason=reason,

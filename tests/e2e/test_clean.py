@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from tests.e2e.conftest import Fleet
@@ -28,6 +30,8 @@ def test_a_returned_members_backup_is_judged_by_its_keys_once_the_reset_is_clean
     repair = tool.run("recover", *(["--survivor", "etcd1"] if extra else []), *yes, "--json")
     assert repair.code == 0, repair.err
     if extra:
+        assert repair.document["losses"]["totals"] == {"removed": extra, "reverted": 0, "restored": 0}
+    if extra:
         both = tool.run("clean", "--finished", *yes)
         assert both.code == 20 and "is 20 revisions ahead" in " ".join(both.err.split()), both.err
     first = tool.run("clean", reset.document["run"], *yes)
@@ -37,7 +41,8 @@ def test_a_returned_members_backup_is_judged_by_its_keys_once_the_reset_is_clean
     if extra:
         assert "at least 20 keys" in " ".join(second.err.split())
         assert "original" in lab.shell("etcd2", "ls /var/lib/etcd.fleetrecover/*")
-        assert tool.run("clean", repair.document["run"], "--accept-loss", "unknown", *yes).code == 0
+        [accepted] = re.findall(r"--accept-loss ([\d,]*unknown)", " ".join(second.err.split()))
+        assert tool.run("clean", repair.document["run"], "--accept-loss", accepted, *yes).code == 0
 
 
 @pytest.mark.parametrize("command", ["reset", "reseed", "repair", "restore"])

@@ -10,7 +10,7 @@ import pytest
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, snapshot
-from tests.etcd.writers import DbWriter, etcd_db, revision, varint_field
+from tests.etcd.writers import DbWriter, bytes_field, etcd_db, revision, varint_field
 
 
 class Recorder:
@@ -492,3 +492,9 @@ def test_a_live_database_is_not_followed_through_pages_that_a_commit_has_reused(
 
     facts = bbolt.read_facts(read)
     assert (facts.txid, facts.stable) == (8, True) and max(asked) < 20
+
+
+def test_existing_keys_are_counted_without_their_older_versions_and_deleted_keys() -> None:
+    rows = {revision(number): bytes_field(1, key) for number, key in enumerate([b"a", b"a", b"b", b"c"], 2)}
+    rows[revision(6) + b"t"] = bytes_field(1, b"b")
+    assert bbolt._count_existing_keys(Recorder(DbWriter().build({b"key": rows, b"meta": {}})), "db") == 2

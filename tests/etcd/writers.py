@@ -238,7 +238,7 @@ def etcd_db(keys: int = 10, consistent_index: int = 12, **options: Any) -> bytes
     member = {"id": 1, "peerURLs": ["http://1:2380"], "name": "n1", "clientURLs": ["http://1:2379"]}
     return DbWriter(**options).build(
         {
-            b"key": {revision(number + 2): b"x" * 40 for number in range(keys)},
+            b"key": {revision(number + 2): bytes_field(1, b"%d" % number + b"x" * 40) for number in range(keys)},
             b"meta": {
                 b"consistent_index": consistent_index.to_bytes(8, "big"),
                 b"term": (3).to_bytes(8, "big"),

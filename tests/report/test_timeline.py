@@ -214,3 +214,13 @@ def test_a_run_by_fab_is_measured_from_its_first_task() -> None:
     rows = dict(summary(tell("r1", "prod", events)))
     assert rows["revision"] == "1021, before 21"
     assert rows["downtime"].endswith("writable again at 2026-01-01 00:00:03 UTC, 3 s later")
+
+
+def test_the_container_and_etcd_of_a_host_that_was_not_reached_are_unknown() -> None:
+    def page(**node: Any) -> str:
+        return render(
+            tell("r1", "prod", [begin(diagnosis={"verdict": "quorum-lost", "nodes": [{"name": "n1", **node}]})])
+        )
+
+    assert page(reachable=False, error="no route to host").count(">unknown</td>") == 2
+    assert "<td>none</td><td>not running</td>" in page(reachable=True)
