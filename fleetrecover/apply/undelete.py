@@ -8,25 +8,28 @@ from __future__ import annotations
 import io
 import time
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import groupby
 
 from fleetrecover import limits
 from fleetrecover import steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.cluster import objects
-from fleetrecover.cluster.objects import CLAIMS, NODE_PORTS, SERVICES, VOLUMES
+from fleetrecover.cluster.objects import CLAIMS, CONFIG_MAPS, NODE_PORTS, SECRETS, SERVICES, VOLUMES
 from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.commands import history as commands
 from fleetrecover.commands.base import Probe
 from fleetrecover.errors import StoppedPartWay
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.language import _
-from fleetrecover.planning.undelete import Conflict, UndeletePlan, fingerprint, key_name
+from fleetrecover.planning.undelete import Conflict, UndeletePlan, _conflict, _is_heartbeat, fingerprint, key_name
 from fleetrecover.planning.undelete_order import transactions
 from fleetrecover.survey.live import RunningMember
 
 _ATTEMPTS = 10
+_CHANGED_AGAIN = _(
+    "another client changed it after it was written. Stop that operator or GitOps tool, then run the command with --replace"
+)
 
 
 def _contended() -> StoppedPartWay:
@@ -56,7 +59,7 @@ class KeyWriter:
         due = time.monotonic() + limits.TELL_AFTER
         for conflict, group in groupby(plan.writes, lambda write: plan.replaces.get(write.key)):
             if conflict is not None:
-                self._replace(conflict, plan.value(self.history, conflict.earlier))
+                self._replace(conflict, plan)
                 continue
             for batch in transactions(self.history, list(group)):
                 self._create({write.key: plan.value(self.history, write) for write in batch})
@@ -89,13 +92,14 @@ class KeyWriter:
                 return
         raise _contended()
 
-    def _replace(self, conflict: Conflict, value: bytes) -> None:
+    def _replace(self, conflict: Conflict, plan: UndeletePlan) -> None:
         key = conflict.earlier.key
         for __ in range(_ATTEMPTS):  # an update of its status can come between the read and the write
             now = dict(self.member.stored([key])).get(key)
             if now is None or fingerprint(key, now.value) != conflict.fingerprint:
                 return  # the operator agreed to give up another version. The final check names it
             self.driver.journal.write("replace", name=key_name(key), revision=now.revision)
+            value = plan.value(self.history, conflict.earlier, now.value)
             if self._commit(commands.replaces(key, value, now.revision)):
                 self.replaced[key] = now.revision
                 return
@@ -155,26 +159,40 @@ def unbound_claims(
 
 
 def read_back(
-    member: RunningMember, history: KeyHistory, writes: Sequence[KeyWrite], written: set[bytes]
+    member: RunningMember,
+    history: KeyHistory,
+    writes: Sequence[KeyWrite],
+    written: set[bytes],
+    *,
+    plan: UndeletePlan | None = None,
 ) -> tuple[list[bytes], list[Conflict]]:
-    """Return the keys whose objects have gone again, and those at which another client was first with something else."""
+    """Return the keys whose objects have gone again, and those that do not have the wanted content."""
     expected = {write.key: write for write in writes}
     vanished: list[bytes] = []
     conflicts: list[Conflict] = []
     for batch in commands.batches((write.key, write.size) for write in writes):
         stored = dict(member.stored(batch))
         for key in batch:
-            then, now = history.value(expected[key]), stored.get(key)
-            if objects.is_replaceable(key, then) or objects.has_finished(key, then):
+            write, now = expected[key], stored.get(key)
+            then = history.value(write)
+            if objects.is_replaceable(key, then) or objects.has_finished(key, then) or (plan and key in plan.adopted):
                 continue  # controllers delete these in their normal work
             if now is None or objects.is_terminating(now.value):
                 vanished.append(key)
             elif key not in written:
-                if state := objects.difference(key, then, now.value):
-                    conflicts.append(Conflict(expected[key], state))
-            elif _is_another(then, now):
+                conflicts += filter(None, [_conflict(history, write, then, now.value)])
+            elif _is_another(plan.value(history, write) if plan else then, now):
                 vanished.append(key)
+            elif _is_comparable(key, then) and (conflict := _conflict(history, write, then, now.value)):
+                conflicts.append(replace(conflict, state="overwritten", protected=_CHANGED_AGAIN))
     return vanished, conflicts
+
+
+def _is_comparable(key: bytes, value: bytes) -> bool:
+    """Return whether another value means another content. In an encrypted object, it can be only the status."""
+    if objects.name_of(key) is None:
+        return not _is_heartbeat(key)
+    return key.startswith((SECRETS, CONFIG_MAPS)) or objects.metadata(value) is not None
 
 
 def _is_another(written: bytes, now: commands.StoredKey) -> bool:

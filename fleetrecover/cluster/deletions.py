@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import takewhile
 
 from fleetrecover.cluster import objects
+from fleetrecover.cluster.dependencies import _erased_volume
 from fleetrecover.cluster.losses import Effect, Losses, classify, summarize
 from fleetrecover.cluster.objects import DEFINITIONS, NAMESPACES, name_of
 from fleetrecover.cluster.recurrence import recurring
@@ -17,6 +19,8 @@ from fleetrecover.etcd.history import KeyHistory, KeyWrite
 _BURST_SECONDS, _BURST_REVISIONS = 5.0, 20
 """Deletions were asked for in one go if they began this close to each other. Revisions count where there is no clock."""
 _OPEN_BURSTS = 16
+_PAUSE_SECONDS = 30.0
+"""A command that deletes many objects can stall this long between two of them."""
 _SLOW_TICK = 15.0
 """Seconds by which one renewal can advance the clock: a kubelet renews its Lease every 10."""
 
@@ -30,6 +34,8 @@ class Deletion:
     `undelete` has the options that bring them back; it is empty if the moment before `began` is not in the history.
     `roots` are the keys whose deletion was asked for, and `series` is their pattern if such deletions recur. `outside` counts
     the keys that a filter has left out. `deleted_again` means that all came back, and some were deleted once more.
+    `missing` counts the keys that are still absent, if others exist again. The `erased` volumes have lost their data.
+    `follows` is the revision of the deletion just before, if one command may have made both.
     """
 
     began: int
@@ -46,6 +52,9 @@ class Deletion:
     series: str = field(default="", kw_only=True)
     outside: int = field(default=0, kw_only=True)
     deleted_again: bool = field(default=False, kw_only=True)
+    missing: int = field(default=0, kw_only=True)
+    erased: frozenset[bytes] = field(default=frozenset(), kw_only=True)
+    follows: int = field(default=0, kw_only=True)
 
     @property
     def before(self) -> int:
@@ -108,11 +117,30 @@ def deletions_in(history: KeyHistory, clock: RevisionClock, scope: Scope) -> lis
     removed = removals(history, clock)
     series = recurring(history, removed)
     found = []
+    previous = None
     for group in _groups(clock, removed, series):
         deletion = _deletion(history, group, scope, series)
-        if deletion is not None and deletion.ended >= scope.since:
-            found.append(deletion)
+        if deletion is None or deletion.ended < scope.since:
+            continue
+        if not deletion.series:
+            if previous is not None and _may_continue(clock, previous, deletion):
+                deletion = replace(deletion, follows=previous.before)
+            previous = deletion
+        found.append(deletion)
     return found[::-1]
+
+
+def _may_continue(clock: RevisionClock, earlier: Deletion, later: Deletion) -> bool:
+    """Return whether a deletion took the same kind as an earlier one, during it or right after it."""
+    if set(map(objects.kind_of, earlier.roots)).isdisjoint(map(objects.kind_of, later.roots)):
+        return False
+    ended, began = clock.time_of(earlier.ended), clock.time_of(later.began)
+    return (
+        ended is not None
+        and began is not None
+        and began - ended <= _PAUSE_SECONDS
+        and earlier.keys.isdisjoint(later.keys)
+    )
 
 
 def _groups(clock: RevisionClock, found: Sequence[Removal], series: Mapping[Removal, str]) -> list[list[Removal]]:
@@ -199,14 +227,15 @@ def _deletion(
         options = ("--deletion", str(first.began - 1), *filters)
     roots = [each for each in group if each.cause is None]
     patterns = {series.get(each, "") for each in roots}
-    states = {_state(history, write) for write in lost.values()}
+    states = Counter(_state(history, write) for write in lost.values())
+    absent = states["missing"] + states["deleted again"]
     return Deletion(
         began=first.began,
         ended=max(each.ended for each in group),
         namespace=namespace,
         whole=NAMESPACES + namespace.encode() in lost,
         objects=summarize("", "", ((key, Effect.REMOVED) for key in sorted(lost))),
-        exists=not states & {"missing", "deleted again"},
+        exists=not absent,
         undelete=options if first.began > history.first else (),
         keys=frozenset(lost),
         made_again="other" in states,
@@ -215,14 +244,19 @@ def _deletion(
         series=patterns.pop() if len(patterns) == 1 else "",
         outside=len(everything) - len(lost),
         deleted_again="deleted again" in states and "missing" not in states,
+        missing=absent if states["back"] or states["other"] else 0,
+        erased=frozenset(_erased_volume(history, write) for write in lost.values()) - {b""},
     )
 
 
 def _state(history: KeyHistory, write: KeyWrite) -> str:
-    """Return whether a deleted object is "back", "missing", "deleted again" after it was back, or there as an "other" one."""
+    """Return whether a deleted object is "back", "missing", "deleted again" after it was back, or there as an "other" one.
+
+    One that follows its owner is "derived".
+    """
     then = history.value(write)
     if objects.is_derived(write.key, then):
-        return "back"  # it follows its owner
+        return "derived"
     now = history.get(write.key)
     if now is None or objects.is_terminating(history.value(now)):
         return "deleted again" if _was_back(history, write) else "missing"

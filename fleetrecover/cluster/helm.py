@@ -26,6 +26,17 @@ def is_record(key: bytes) -> bool:
     return _RECORD.fullmatch(key) is not None
 
 
+def _release_and_number(key: bytes) -> tuple[bytes, int]:
+    """Return the prefix that the records of a release share, and this record's number. Any other key has neither."""
+    found = _RECORD.fullmatch(key)
+    return (found[1], int(found[2])) if found else (b"", 0)
+
+
+def _is_managed(value: bytes) -> bool:
+    """Return whether an object belongs to a release."""
+    return "meta.helm.sh/release-name" in objects.labels_and_annotations(value)
+
+
 def newest_record(history: KeyHistory, key: bytes, value: bytes, at: int) -> KeyWrite | None:
     """Return the newest record, at a revision, of the release to which an object or another record belongs."""
     marks = objects.labels_and_annotations(value)

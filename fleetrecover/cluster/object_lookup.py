@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
-from fleetrecover.cluster import objects
+from fleetrecover.cluster import _content, objects
 from fleetrecover.cluster.losses import REGISTRY
 from fleetrecover.cluster.objects import DEFINITIONS, ObjectName
 from fleetrecover.errors import Refused, UsageError
@@ -54,12 +54,16 @@ def _is_meant(history: KeyHistory, kind: str, typed: ObjectName) -> bool:
 
 @dataclass(frozen=True)
 class ObjectVersion:
-    """One write of an object. `change` is created, changed, status, terminating or deleted. `size` is in bytes."""
+    """One write of an object. `change` is created, changed, status, terminating or deleted. `size` is in bytes.
+
+    `parts` names what differs from the version before it, also across a deletion.
+    """
 
     revision: int
     change: str
     uid: str
     size: int
+    parts: tuple[str, ...] = field(default=(), kw_only=True)
 
 
 def versions_of(history: KeyHistory, key: bytes) -> list[ObjectVersion]:
@@ -69,15 +73,17 @@ def versions_of(history: KeyHistory, key: bytes) -> list[ObjectVersion]:
     for write in reversed(list(history.versions(key))):
         value = history.value(write)
         meta = objects.metadata_or_empty(value)
-        content = meta.uid.encode() + objects.content_digest(key, value)
+        parts = _content.changed_parts(objects.kind_of(key), previous, value) if previous and value else ()
         if write.deleted:
             change = "deleted"
         elif meta.terminating:
-            change = "terminating"
+            change, parts = "terminating", ()
         elif write.version == 1:
             change = "created"
         else:
-            change = "status" if content == previous else "changed"
-        found.append(ObjectVersion(write.revision, change, meta.uid, len(value)))
-        previous = content
+            is_same = previous and not parts and meta.uid == objects.metadata_or_empty(previous).uid
+            change = "status" if is_same else "changed"
+        found.append(ObjectVersion(write.revision, change, meta.uid, len(value), parts=parts))
+        if change not in ("deleted", "terminating"):
+            previous = value
     return found[::-1]

@@ -1,20 +1,24 @@
-"""The few fields of a stored Kubernetes object that decide how it can be brought back.
-
-Built-in kinds are `k8s\\0` and a runtime.Unknown, with the field numbers of generated.proto in k8s.io/api and apimachinery.
-Custom resources are JSON. An encrypted value is `k8s:enc:PROVIDER:VERSION:KEY:` and cannot be read.
-"""
+"""The few fields of a stored Kubernetes object that decide how it can be brought back."""
 
 from __future__ import annotations
 
 import hashlib
 import json
 import re
-from collections.abc import Iterable, Iterator, Mapping
-from contextlib import suppress
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
-from enum import IntEnum
-from typing import Any
 
+from fleetrecover.cluster import _content
+from fleetrecover.cluster._encoding import (
+    MAGIC,
+    MALFORMED,
+    METADATA,
+    SPEC,
+    STATUS,
+    fields,
+    metadata_document,
+    with_fields,
+)
 from fleetrecover.cluster.losses import REGISTRY, Effect, classify
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import protobuf
@@ -36,7 +40,6 @@ DERIVED = ("replicasets", "controllerrevisions", "pods", "endpointslices", "endp
 _API_SERVICES = b"/registry/apiregistration.k8s.io/apiservices/"
 _AUTOMANAGED = "kube-aggregator.kubernetes.io/automanaged"
 _OWN_SERVICE = SERVICES + b"default/kubernetes"
-_MAGIC = b"k8s\0"
 _SHORT_NAMES = {
     "cm": "configmaps",
     "cj": "cronjobs",
@@ -66,23 +69,7 @@ _SHORT_NAMES = {
     "rc": "replicationcontrollers",
 }
 COMMON_KINDS = frozenset({*_SHORT_NAMES.values(), *WORKLOADS, *DERIVED, "secrets", "roles", "rolebindings"})
-_WITH_STATUS = frozenset(
-    {*WORKLOADS, "replicasets", "pods", "services", "ingresses", "namespaces", "nodes", "resourcequotas"}
-    | {"persistentvolumes", "persistentvolumeclaims", "horizontalpodautoscalers", "poddisruptionbudgets"}
-)
-"""Built-in kinds whose third field is a status. In others, such as a ConfigMap, it is content."""
-_BOOKKEEPING = (
-    "deployment.kubernetes.io/",
-    "deprecated.daemonset.",
-    "autoscaling.alpha.kubernetes.io/c",
-    "control-plane.alpha.kubernetes.io/leader",
-    "field.cattle.io/publicEndpoints",
-)
-"""Annotations that controllers update by themselves."""
-_MALFORMED = (FormatError, ValueError, LookupError, TypeError, AttributeError, RecursionError)
 
-_RAW = 2
-_METADATA, _SPEC, _STATUS = 1, 2, 3
 _SUBSETS = 2
 _RANGE, _BITMAP = 2, 3
 """The fields of RangeAllocation."""
@@ -111,21 +98,6 @@ _POD_REFERENCES = (
 _ACCESS_KINDS = ("roles", "rolebindings", "roletemplates", "roletemplatebindings", "tokens")
 """The endings of the kinds that grant access, in Kubernetes and in Rancher."""
 _TOKEN_TYPES = (b"kubernetes.io/service-account-token", b"bootstrap.kubernetes.io/token")
-
-
-class _Meta(IntEnum):
-    UID = 5
-    DELETION_TIMESTAMP = 9
-    LABELS = 11
-    ANNOTATIONS = 12
-    OWNER_REFERENCES = 13
-    FINALIZERS = 14
-
-
-class _Owner(IntEnum):
-    NAME = 3
-    UID = 4
-    CONTROLLER = 6
 
 
 @dataclass(frozen=True)
@@ -164,6 +136,12 @@ def kind_of(key: bytes) -> str:
     return name.kind if name else ""
 
 
+def _short_kind(kind: str) -> str:
+    """Return a kind as `--object` also takes it: kubectl's short name, or the plural without its group."""
+    plural = kind.partition(".")[0]
+    return next((short for short, each in _SHORT_NAMES.items() if each == plural), plural)
+
+
 def namespace_of(key: bytes) -> str:
     """Return the namespace that a key's object is in, or is itself; else empty."""
     name = name_of(key)
@@ -198,7 +176,7 @@ class ObjectMetadata:
 def metadata(value: bytes) -> ObjectMetadata | None:
     """Read a value's metadata; None if it is encrypted or no Kubernetes object."""
     try:
-        found = _metadata_document(value)
+        found = metadata_document(value)
         owners = found.get("ownerReferences") or ()
         return ObjectMetadata(
             uid=str(found.get("uid", "")),
@@ -208,7 +186,7 @@ def metadata(value: bytes) -> ObjectMetadata | None:
             owner_names=tuple(str(each.get("name", "")) for each in owners),
             finalizers=tuple(map(str, found.get("finalizers") or ())),
         )
-    except _MALFORMED:
+    except MALFORMED:
         return None
 
 
@@ -217,31 +195,12 @@ def metadata_or_empty(value: bytes) -> ObjectMetadata:
     return metadata(value) or ObjectMetadata()
 
 
-def _metadata_document(value: bytes) -> Any:
-    """Return the metadata as JSON has it."""
-    if not value.startswith(_MAGIC):
-        return json.loads(value)["metadata"]
-    found: dict[str, Any] = {"ownerReferences": [], "finalizers": [], "labels": {}, "annotations": {}}
-    for part in protobuf.fields(next(_nested(value[len(_MAGIC) :], _RAW, _METADATA), b"")):
-        if part.number == _Meta.UID:
-            found["uid"] = part.data.decode()
-        elif part.number == _Meta.DELETION_TIMESTAMP:
-            found["deletionTimestamp"] = part.data
-        elif part.number == _Meta.FINALIZERS:
-            found["finalizers"].append(part.data.decode())
-        elif part.number in (_Meta.LABELS, _Meta.ANNOTATIONS):
-            found[_Meta(part.number).name.lower()][_text(part.data, 1)] = _text(part.data, 2)
-        elif part.number == _Meta.OWNER_REFERENCES:
-            found["ownerReferences"].append({each.name.lower(): _text(part.data, each) for each in _Owner})
-    return found
-
-
 def labels_and_annotations(value: bytes) -> Mapping[str, str]:
     """Return both in one mapping. An annotation can hold a copy of a Secret, so they must never be printed."""
     try:
-        found = _metadata_document(value)
+        found = metadata_document(value)
         return {**(found.get("annotations") or {}), **(found.get("labels") or {})}
-    except _MALFORMED:
+    except MALFORMED:
         return {}
 
 
@@ -251,12 +210,12 @@ def content_digest(key: bytes, value: bytes) -> bytes:
     if not kind or metadata(value) is None:
         return hashlib.sha256(value).digest()
     parts: list[object] = [
-        sorted(each for each in labels_and_annotations(value).items() if not each[0].startswith(_BOOKKEEPING))
+        sorted(each for each in labels_and_annotations(value).items() if not each[0].startswith(_content.BOOKKEEPING))
     ]
-    if value.startswith(_MAGIC):
-        skipped = (_METADATA, _STATUS) if kind in _WITH_STATUS else (_METADATA,)
+    if value.startswith(MAGIC):
+        skipped = (METADATA, STATUS) if kind in _content.WITH_STATUS else (METADATA,)
         try:
-            body = protobuf.fields(b"".join(_fields(value)))
+            body = protobuf.fields(b"".join(fields(value)))
             parts += [(each.number, each.value, each.data) for each in body if each.number not in skipped]
         except FormatError:
             parts.append(value)
@@ -283,7 +242,7 @@ def is_derived(key: bytes, value: bytes) -> bool:
         return True
     if key.startswith(ENDPOINTS):  # they have no owner, and those of a service without a selector are written by hand
         managed = any(name.startswith("endpoints.kubernetes.io/") for name in labels_and_annotations(value))
-        return managed or not _fields(value, _SUBSETS)
+        return managed or not fields(value, _SUBSETS)
     return kind_of(key) in DERIVED and bool(metadata_or_empty(value).controller)
 
 
@@ -293,20 +252,22 @@ def is_replaceable(key: bytes, value: bytes) -> bool:
 
 
 def difference(key: bytes, then: bytes, now: bytes) -> str:
-    """Return "made-again" or "overwritten" if the object that a key has now is not the earlier one; else empty."""
-    name = name_of(key)
-    if then == now or is_derived(key, then) or kind_of(key) == "ipaddresses":
+    """Return "made-again" or "overwritten" if the object that a key has now lacks the earlier content; else empty."""
+    if then == now or is_derived(key, then) or kind_of(key) == "ipaddresses" or not _lacking_parts(key, then, now):
         return ""
-    same_content = content_digest(key, then) == content_digest(key, now)
-    uid = metadata_or_empty(then).uid
-    if uid == metadata_or_empty(now).uid:
-        # The same claim or volume has the same data, however it was bound, resized or retained since.
-        follows_the_cluster = uid and kind_of(key) in ("persistentvolumeclaims", "persistentvolumes", "nodes", "pods")
-        return "" if same_content or follows_the_cluster else "overwritten"
-    in_every_namespace = (("serviceaccounts", "default"), ("configmaps", "kube-root-ca.crt"))
-    if same_content and name and (name.kind, name.name) in in_every_namespace:
-        return ""
-    return "made-again"
+    return "overwritten" if metadata_or_empty(then).uid == metadata_or_empty(now).uid else "made-again"
+
+
+def _lacking_parts(key: bytes, then: bytes, now: bytes) -> tuple[str, ...]:
+    """Return the parts of an earlier version that the live object does not have."""
+    if key.startswith(VOLUMES) and loses_its_data(then) and not loses_its_data(now):
+        then = with_retain(then)  # as `undelete` writes it, and as `history` advises
+    found = _content.changed_parts(kind_of(key), then, now)
+    # A new claim can name the old volume, but that volume waits for the old claim's uid.
+    is_unbound = key.startswith(CLAIMS) and phase(then) == "Bound" and phase(now) != "Bound"
+    if not found and is_unbound and metadata_or_empty(then).uid != metadata_or_empty(now).uid:
+        return ("binding",)
+    return found
 
 
 def is_terminating(value: bytes) -> bool:
@@ -314,28 +275,9 @@ def is_terminating(value: bytes) -> bool:
     return metadata_or_empty(value).terminating
 
 
-def _nested(data: bytes, *path: int) -> Iterator[bytes]:
-    """Yield every field at a path of field numbers. A number is given in decimal digits."""
-    for each in protobuf.fields(data):
-        if each.number == path[0]:
-            yield from _nested(each.data, *path[1:]) if path[1:] else [each.data or str(each.value or "").encode()]
-
-
-def _text(message: bytes, number: int) -> str:
-    return next(_nested(message, number), b"").decode("utf-8", "replace")
-
-
-def _fields(value: bytes, *path: int) -> list[bytes]:
-    """Return the fields at a path in a built-in object."""
-    if value.startswith(_MAGIC):
-        with suppress(FormatError):
-            return list(_nested(value[len(_MAGIC) :], _RAW, *path))
-    return []
-
-
 def _spec(value: bytes, *path: int) -> list[str]:
     """Return the non-empty values at a path in a built-in object's spec."""
-    return [each.decode("utf-8", "replace") for each in _fields(value, _SPEC, *path) if each]
+    return [each.decode("utf-8", "replace") for each in fields(value, SPEC, *path) if each]
 
 
 def node_ports(service: bytes) -> set[str]:
@@ -365,14 +307,12 @@ def loses_its_data(volume: bytes) -> bool:
 
 def is_readable(value: bytes) -> bool:
     """Return whether the spec of a built-in object can be read, which an encrypted one's cannot."""
-    return bool(_fields(value, _SPEC))
+    return bool(fields(value, SPEC))
 
 
 def with_retain(volume: bytes) -> bytes:
     """Return a readable volume with the reclaim policy Retain."""
-    spec = _with_field(b"".join(_fields(volume, _SPEC)), _RECLAIM_POLICY, b"Retain")
-    raw = _with_field(b"".join(_fields(volume)), _SPEC, spec)
-    return _MAGIC + _with_field(volume[len(_MAGIC) :], _RAW, raw)
+    return with_fields(volume, (SPEC, _RECLAIM_POLICY), [b"Retain"])
 
 
 def claim_key(volume: bytes) -> bytes:
@@ -423,30 +363,30 @@ def deletes_claims_when_scaled(stateful_set: bytes) -> bool:
 def grants_access(key: bytes, value: bytes) -> bool:
     """Return whether this is a role, a binding or a token: Secret {3 type}."""
     if key.startswith(SECRETS):
-        return b"".join(_fields(value, 3)) in _TOKEN_TYPES
+        return b"".join(fields(value, 3)) in _TOKEN_TYPES
     return kind_of(key).partition(".")[0].endswith(_ACCESS_KINDS)
 
 
 def role_and_subjects(binding: bytes) -> tuple[str, list[str]]:
     """Return what a binding grants to whom: RoleBinding {2 subjects {3 name}, 3 role {3 name}}."""
-    return b"".join(_fields(binding, 3, 3)).decode("utf-8", "replace"), _spec(binding, 3)
+    return b"".join(fields(binding, 3, 3)).decode("utf-8", "replace"), _spec(binding, 3)
 
 
 def phase(value: bytes) -> str:
     """Return the phase of a pod, a claim or a volume: the first field of its status."""
-    return b"".join(_fields(value, _STATUS, 1)).decode("utf-8", "replace")
+    return b"".join(fields(value, STATUS, 1)).decode("utf-8", "replace")
 
 
 def has_finished(key: bytes, value: bytes) -> bool:
     """Return whether this is a pod or Job that has run to its end: JobStatus {1 conditions {1 type}}."""
     if key.startswith(JOBS):
-        return not {b"Complete", b"Failed"}.isdisjoint(_fields(value, _STATUS, 1, 1))
+        return not {b"Complete", b"Failed"}.isdisjoint(fields(value, STATUS, 1, 1))
     return key.startswith(PODS) and phase(value) in ("Succeeded", "Failed")
 
 
 def has_ttl(job: bytes) -> bool:
     """Return whether Kubernetes deletes a Job after its end: JobSpec {8 TTL seconds after finished}."""
-    return bool(_fields(job, _SPEC, 8))
+    return bool(fields(job, SPEC, 8))
 
 
 def other_names(definition: bytes) -> list[str]:
@@ -454,7 +394,7 @@ def other_names(definition: bytes) -> list[str]:
     try:
         names = json.loads(definition)["spec"]["names"]
         return [each.lower() for each in (names["kind"], names.get("singular", ""), *names.get("shortNames", ()))]
-    except _MALFORMED:
+    except MALFORMED:
         return []
 
 
@@ -463,26 +403,12 @@ def with_ports_reserved(allocation: bytes, ports: Iterable[str]) -> bytes:
 
     Its bitmap is a big-endian number whose lowest bit is the first port of the range (pkg/registry/core/service/allocator).
     """
-    found = re.fullmatch(rb"(\d{1,5})-(\d{1,5})", b"".join(_fields(allocation, _RANGE)))
+    found = re.fullmatch(rb"(\d{1,5})-(\d{1,5})", b"".join(fields(allocation, _RANGE)))
     if found is None:
         return allocation
     first, last = int(found[1]), int(found[2])
-    bits = int.from_bytes(b"".join(_fields(allocation, _BITMAP)), "big")
+    bits = int.from_bytes(b"".join(fields(allocation, _BITMAP)), "big")
     for port in ports:
         if port.isdecimal() and first <= int(port) <= last:
             bits |= 1 << (int(port) - first)
-    raw = _with_field(b"".join(_fields(allocation)), _BITMAP, bits.to_bytes((bits.bit_length() + 7) // 8, "big"))
-    return _MAGIC + _with_field(allocation[len(_MAGIC) :], _RAW, raw)
-
-
-def _with_field(message: bytes, number: int, data: bytes) -> bytes:
-    """Set a single, length-delimited field of a message that has no fixed-size numbers."""
-    parts = [(number, protobuf.bytes_field(number, data))]
-    for each in protobuf.fields(message):
-        if each.number == number:
-            continue
-        if each.wire == protobuf.BYTES:
-            parts.append((each.number, protobuf.bytes_field(each.number, each.data)))
-        else:
-            parts.append((each.number, protobuf.number_field(each.number, each.value)))
-    return b"".join(encoded for __, encoded in sorted(parts, key=lambda part: part[0]))
+    return with_fields(allocation, (_BITMAP,), [bits.to_bytes((bits.bit_length() + 7) // 8, "big")])

@@ -58,7 +58,7 @@ class OpenHistory:
     """A history and its origin. `snapshot` is empty if none was needed, and `member` if no WAL or live database was.
 
     `unpaired` has the reason against each snapshot that would have reached further back, oldest first. `failure` says why
-    a part that should be within reach could not be read.
+    a part that should be within reach could not be read. `taken` has the times of the snapshots.
     """
 
     keys: KeyHistory
@@ -67,6 +67,7 @@ class OpenHistory:
     replayed: bool = False
     unpaired: Mapping[str, str] = field(default_factory=dict)
     failure: str = ""
+    taken: Mapping[str, datetime] = field(default_factory=dict, kw_only=True)
 
     @cached_property
     def _renewals(self) -> list[Renewal]:
@@ -278,6 +279,7 @@ class HistoryReader:
                     failure = error.reason
         stored = snapshots_by_name(self.survey, self.transport)
         names = [base_name(row.names[0]) for row in stored]
+        taken = {name: row.time for name, row in zip(names, stored, strict=True)}
         unpaired: dict[str, str] = dict.fromkeys(names, _("the WAL does not reach back to it"))
         # File times only save downloads. They can be wrong, so the newest snapshot that looks too old is tried last.
         too_old = [row for row in stored if row.first.mtime < copy.created]
@@ -291,8 +293,8 @@ class HistoryReader:
                     failure = _does_not_pair(name, unpaired[name])
                 continue
             earlier = {each: unpaired[each] for each in names[: names.index(name)]}
-            return replace(found, unpaired=earlier, failure=failure)
-        return replace(self._live(), unpaired=unpaired, failure=failure)
+            return replace(found, unpaired=earlier, failure=failure, taken=taken)
+        return replace(self._live(), unpaired=unpaired, failure=failure, taken=taken)
 
     def _counter(self, text: str) -> Callable[[float], None]:
         """Return a function that takes the finished share of some local work, and reports it now and then."""

@@ -41,6 +41,8 @@ from fleetrecover.flows.undelete_selection import (
     FROM_A_SNAPSHOT,
     Selection,
     UndeleteOptions,
+    _in_snapshot,
+    _with_late_changes,
     has_lost_keys,
     select,
     with_rest_of_rows,
@@ -48,6 +50,7 @@ from fleetrecover.flows.undelete_selection import (
 from fleetrecover.language import _, counted, formatted, joined
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning.undelete import UndeletePlan, key_name, plan_undelete, refuse_terminating
+from fleetrecover.planning.undelete_rules import Obstacle
 from fleetrecover.remote import look_at
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.finder import SnapshotFinder
@@ -56,7 +59,10 @@ from fleetrecover.snapshots.transfer import Progress, silent
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.live import RunningMember
 from fleetrecover.survey.reader import NodeReader
+from fleetrecover.util.moments import Moment
 from fleetrecover.util.signals import scratch
+
+_DELETED_SINCE = Obstacle("deleted-since", _("they were deleted while this command ran. Run it again"))
 
 
 @dataclass(frozen=True)
@@ -165,6 +171,7 @@ def _snapshot_hint(
 ) -> str:
     """Return the command for the newest of these snapshots that has the lost objects. This ends the open history."""
     unreadable = []
+    later = None
     for name in reversed(names):
         env.events.note(_("looking for the objects in snapshot {name}", name=name))
         try:
@@ -173,9 +180,19 @@ def _snapshot_hint(
             env.events.note(error.problem)
             unreadable.append(name)
             continue
-        if has_lost_keys(snapshot.keys, options, member):
-            command = replace(options, at=None, snapshot=name).command(0)
+        revision = _in_snapshot(snapshot, options.at)
+        if not has_lost_keys(snapshot.keys, options, member, at=revision):
+            continue
+        at = Moment(revision) if revision and revision < snapshot.keys.last else None
+        command = replace(options, at=at, snapshot=name).command(revision or 0)
+        if revision is not None:
             return _("`{undelete}` takes the objects from that snapshot alone", undelete=command)
+        later = command
+    if later is not None:
+        return _(
+            "only a snapshot from after that moment has other versions than the cluster. `{undelete}` takes those",
+            undelete=later,
+        )
     if unreadable:
         return _("no readable snapshot has the missing objects; {names} could not be read", names=", ".join(unreadable))
     return _("no earlier snapshot has the missing objects; --from also takes a file")
@@ -238,7 +255,9 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
             include=self.selection.include,
             without_dependencies=self.options.without_dependencies,
             command=self.options.command(revision),
+            snapshot=self.options.snapshot,
         )
+        plan = _with_late_changes(plan, self.history, self.options)
         plan = with_rest_of_rows(plan, self.history, self.options, self.selection, member)
         if self.options.dry_run:
             return NothingToDo(self.report(plan, "dry-run"))
@@ -293,12 +312,16 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
         return holds_soon(lambda: member.values([LEADER_LEASE]) != before, self.means.sleep)
 
     def checked(self, report: UndeleteReport, witness: RunningMember, written: set[bytes]) -> UndeleteReport:
-        """Add to the report the objects that are not back after all."""
+        """Compare every wanted object with the live one, and add to the report those that are not back after all."""
         plan, keys = report.plan, self.history.keys
         expected = (*plan.writes, *plan.back)
-        unbound = unbound_claims(witness, keys, expected, self.means.sleep) if self.controllers.exist else []
-        vanished, conflicts = read_back(witness, keys, expected, written)
-        plan = replace(plan, conflicts=(*plan.conflicts, *conflicts))
+        created = [write for write in expected if write.key not in plan.replaces]
+        unbound = unbound_claims(witness, keys, created, self.means.sleep) if self.controllers.exist else []
+        vanished, conflicts = read_back(witness, keys, expected, written, plan=plan)
+        deleted, changed = read_back(witness, keys, plan.equal if plan.writes else (), set())
+        plan = replace(plan, conflicts=(*plan.conflicts, *conflicts, *changed))
+        if deleted:
+            plan = plan.leaving_out(set(deleted), _DELETED_SINCE)
         report = replace(report, plan=plan, vanished=tuple(vanished), unbound=tuple(unbound))
         return replace(report, outcome="check-failed") if _failures(report) else report
 
@@ -314,6 +337,7 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
             failures.append(_("made again or overwritten: {names}", names=", ".join(others)))
         for obstacle, keys in result.plan.missing.items():
             failures.append(formatted("{}: {}", ", ".join(map(key_name, keys)), obstacle.reason))
+        failures += result.plan.cautions
         for key, revision in result.replaced.items():
             failures.append(_("the replaced {name} is at revision {revision}", name=key_name(key), revision=revision))
         if result.vanished:

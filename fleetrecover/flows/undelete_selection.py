@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
-from fleetrecover.cluster import objects
-from fleetrecover.cluster.deletions import Deletion
+from fleetrecover.cluster import helm, objects
+from fleetrecover.cluster._changes import changed_before_deletion
+from fleetrecover.cluster.deletions import _SLOW_TICK, Deletion
 from fleetrecover.cluster.dependencies import last_version
 from fleetrecover.cluster.object_lookup import find_object, versions_of
 from fleetrecover.cluster.objects import NAMESPACES, ObjectName, name_of
@@ -15,9 +16,16 @@ from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.flows.history import OpenHistory
-from fleetrecover.language import _
+from fleetrecover.language import _, joined
 from fleetrecover.planning.history_listing import to_include
-from fleetrecover.planning.undelete import UndeletePlan, Wanted, last_deletion, refuse_terminating
+from fleetrecover.planning.undelete import (
+    UndeletePlan,
+    Wanted,
+    _is_heartbeat,
+    key_name,
+    last_deletion,
+    refuse_terminating,
+)
 from fleetrecover.planning.undelete_rules import Obstacle, RunningCluster
 from fleetrecover.util.moments import Moment
 
@@ -160,19 +168,60 @@ def _still_lost(history: KeyHistory, keys: list[bytes], revision: int, cluster: 
                 yield versions[key]
 
 
-def has_lost_keys(snapshot: KeyHistory, options: UndeleteOptions, cluster: RunningCluster) -> bool:
-    """Return whether a snapshot has wanted objects that the cluster has lost, from before their deletion began."""
-    lost = []
+def _with_late_changes(plan: UndeletePlan, history: OpenHistory, options: UndeleteOptions) -> UndeletePlan:
+    """Add a caution for the wanted versions that were set shortly before their deletion, and so may be the wrong ones."""
+    versions = (*plan.writes, *plan.back, *plan.equal, *(each.earlier for each in plan.conflicts))
+    cautions = []
+    for revision, changes in changed_before_deletion(history.keys, history.clock, versions).items():
+        wanted, *more = (Wanted(object=name_of(each.key)) for each in changes)
+        earlier = UndeleteOptions(wanted, Moment(revision), options.snapshot, more=tuple(more), replace=True)
+        caution = _(
+            "changed shortly before the deletion: {names}. If that was part of the accident, `{undelete}` puts back the "
+            "content of {moment}",
+            names=joined(", ", [key_name(each.key) for each in changes]),
+            undelete=earlier.command(revision),
+            moment=history.dated(revision),
+        )
+        if any(helm._is_managed(history.keys.value_at(each.key, each.last)) for each in changes):
+            caution += _(". If a Helm upgrade made that change, roll it back with Helm instead")
+        cautions.append(caution)
+    return replace(plan, cautions=(*plan.cautions, *cautions))
+
+
+def _in_snapshot(snapshot: OpenHistory, moment: Moment | None) -> int | None:
+    """Return a snapshot's last revision that is not after a moment; None if it has only later ones."""
+    keys = snapshot.keys
+    if moment is None:
+        return keys.last
+    revision = moment.revision
+    if moment.time is not None:
+        ended = snapshot.clock.time_of(keys.last)
+        if ended is None:
+            return None
+        revision = keys.last if moment.time.timestamp() > ended + _SLOW_TICK else snapshot.since(moment)
+    return min(revision, keys.last) if revision >= keys.first else None
+
+
+def has_lost_keys(
+    snapshot: KeyHistory, options: UndeleteOptions, cluster: RunningCluster, *, at: int | None = None
+) -> bool:
+    """Return whether a snapshot has wanted objects, from before their deletion began, that the cluster lacks or has otherwise."""
+    wanted = {}
     for typed in (options.wanted, *options.more):
-        if typed.namespace and objects.is_terminating(snapshot.value_at(NAMESPACES + typed.namespace.encode())):
+        if typed.namespace and objects.is_terminating(snapshot.value_at(NAMESPACES + typed.namespace.encode(), at)):
             return False
-        for write in snapshot.under(typed.prefix or b""):
-            if write.lease or not _may_mean(typed, write.key):
+        for write in snapshot.under(typed.prefix or b"", at):
+            if write.lease or _is_heartbeat(write.key) or not _may_mean(typed, write.key):
                 continue
             value = snapshot.value(write)
             if not objects.is_terminating(value) and (typed.object or not objects.is_derived(write.key, value)):
-                lost.append(write.key)
-    return len(cluster.existing(lost)) < len(set(lost))
+                wanted[write.key] = write
+    for batch in batches((key, write.size) for key, write in wanted.items()):
+        current = cluster.values(batch)
+        for key in batch:
+            if key not in current or objects.difference(key, snapshot.value(wanted[key]), current[key]):
+                return True
+    return False
 
 
 def _may_mean(typed: Wanted, key: bytes) -> bool:

@@ -2,14 +2,21 @@
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cached_property
 
 from fleetrecover import bounds
-from fleetrecover.cluster import helm, objects
+from fleetrecover.cluster import _content, helm, objects
 from fleetrecover.cluster.deletions import deletion_began
-from fleetrecover.cluster.dependencies import Dependency, dependencies, last_version, owner_keys, surviving_volume
+from fleetrecover.cluster.dependencies import (
+    Dependency,
+    _erased_volume,
+    dependencies,
+    last_version,
+    owner_keys,
+    surviving_volume,
+)
 from fleetrecover.cluster.losses import REGISTRY, Effect, Losses, summarize
 from fleetrecover.cluster.objects import (
     CLAIMS,
@@ -22,13 +29,21 @@ from fleetrecover.cluster.objects import (
 from fleetrecover.cluster.removals import has_expired
 from fleetrecover.commands.history import batches
 from fleetrecover.diagnosis.suggestions import Rerun
-from fleetrecover.diagnosis.terminating import kubectl, retain_advice, retain_command
+from fleetrecover.diagnosis.terminating import retain_advice
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.language import _, joined
-from fleetrecover.planning.undelete_cautions import service_cautions, volume_cautions
+from fleetrecover.planning._undelete_conflicts import Protections
+from fleetrecover.planning.undelete_cautions import _definition_cautions, service_cautions, volume_cautions
 from fleetrecover.planning.undelete_order import concerns_controllers, ordered, owner_chain
-from fleetrecover.planning.undelete_rules import Obstacle, RunningCluster, grants, harmful, volumes_to_retain
+from fleetrecover.planning.undelete_rules import (
+    Obstacle,
+    RunningCluster,
+    _split_releases,
+    grants,
+    harmful,
+    volumes_to_retain,
+)
 
 
 @dataclass(frozen=True)
@@ -69,6 +84,7 @@ class Conflict:
     """A wanted key that holds something else than `earlier` now. `state` is "made-again" or "overwritten".
 
     `fingerprint` identifies what it holds. `protected` says why `--replace` leaves it alone, and `steps` what to do instead.
+    `parts` names what differs.
     """
 
     earlier: KeyWrite
@@ -76,12 +92,27 @@ class Conflict:
     fingerprint: bytes = field(default=b"", repr=False)
     protected: str = ""
     steps: tuple[str, ...] = ()
+    parts: tuple[str, ...] = field(default=(), kw_only=True)
 
 
 def fingerprint(key: bytes, value: bytes) -> bytes:
     """Identify an object and its content. An update of its status is no change."""
     meta = objects.metadata_or_empty(value)
-    return f"{meta.uid} {meta.terminating} ".encode() + objects.content_digest(key, value)
+    content = sorted(_content.parts(objects.kind_of(key), value).items())
+    return f"{meta.uid} {meta.terminating} ".encode() + hashlib.sha256(repr(content).encode()).digest()
+
+
+def _conflict(history: KeyHistory, write: KeyWrite, then: bytes, now: bytes) -> Conflict | None:
+    """Return how the live object differs from the wanted value `then`; None if it has that content."""
+    key = write.key
+    state = objects.difference(key, then, now)
+    if not state:
+        return None
+    # An encrypted value does not show its uid, but the history shows when its key was created.
+    latest = history.get(key)
+    if name_of(key) and objects.metadata(then) is None and latest is not None and latest.created != write.created:
+        state = "overwritten" if history.value_at(key, latest.created) == then else "made-again"
+    return Conflict(write, state, fingerprint(key, now), parts=objects._lacking_parts(key, then, now))
 
 
 @dataclass(frozen=True)
@@ -91,6 +122,8 @@ class UndeletePlan:
     Of the existing keys, `replaces` are among the writes, `conflicts` stay as they are, and `back` were written by an earlier
     run. `races` says that controllers would act on a part of the writes. `lacks_data`: a volume was probably destroyed.
     The `retained` volumes get the reclaim policy Retain. `grants` describes each role, binding and token among the writes.
+    The `equal` keys have the wanted content without any run. `uids` maps the old uid of each object that was made again to
+    its live one. The `adopted` writes are made by a controller whose own object exists, and are left to it.
     """
 
     revision: int
@@ -105,10 +138,20 @@ class UndeletePlan:
     lacks_data: bool = False
     retained: frozenset[bytes] = field(default=frozenset(), kw_only=True)
     grants: Mapping[bytes, str] = field(default_factory=dict, kw_only=True)
+    equal: tuple[KeyWrite, ...] = field(default=(), kw_only=True)
+    uids: Mapping[str, str] = field(default_factory=dict, kw_only=True)
+    adopted: frozenset[bytes] = field(default=frozenset(), kw_only=True)
 
-    def value(self, history: KeyHistory, write: KeyWrite) -> bytes:
-        """Return what one of the writes puts into the cluster."""
-        value = history.value(write)
+    def value(self, history: KeyHistory, write: KeyWrite, now: bytes = b"") -> bytes:
+        """Return what one of the writes puts into the cluster. `now` is the value that it replaces."""
+        value, kind = history.value(write), objects.kind_of(write.key)
+        if now:
+            value = _content.as_update(kind, value, now)
+        if kind and self.uids:
+            value = _content.with_uids(value, self.uids)
+        # Its Deployment would trust the old status, and stop the running pods at once instead of rolling them.
+        if kind == "replicasets" and write.key in self.adopted:
+            value = _content.scaled_to_zero(value)
         return objects.with_retain(value) if write.key in self.retained else value
 
     @property
@@ -129,7 +172,7 @@ class UndeletePlan:
     @property
     def accounted_for(self) -> set[bytes]:
         """The keys that come back, are back, or stay away for a reason other than the chosen moment."""
-        keys = {write.key for write in (*self.writes, *self.back)}
+        keys = {write.key for write in (*self.writes, *self.back, *self.equal)}
         keys.update(each.earlier.key for each in self.conflicts)
         for obstacle, left_out in self.left_out.items():
             if obstacle != _TERMINATING:
@@ -155,7 +198,8 @@ _PENDING = Obstacle(
     "helm-pending", _("Helm was in the middle of this revision, and would refuse every upgrade. Deploy it again")
 )
 _HARMLESS = frozenset({_LEASED, _REPLACED, _TERMINATING, _EXPIRED, _PENDING})
-_ORPHANED = Obstacle("owner", _("their owner is gone or was made again, so Kubernetes would delete them"))
+_ORPHANED = Obstacle("owner", _("their owner is gone, so Kubernetes would delete them"))
+_ERASED = Obstacle("erased", _("they were erased, and their claims were made again on other volumes"))
 _STILL_TERMINATING = Obstacle(
     "still-terminating", _("they are still terminating; `fleetrecover history` shows how to keep a claim's data")
 )
@@ -210,18 +254,21 @@ def plan_undelete(
     include: Sequence[bytes] = (),
     without_dependencies: bool = False,
     command: Rerun | None = None,
+    snapshot: str = "",
 ) -> UndeletePlan:
     """Plan to bring back the wanted keys of a revision, `more` of other revisions, and the last versions of `include`.
 
     `missing_key` returns the name of a value's encryption key if an API server lacks it. `paused` says that the controller
     managers can be paused for the writes. Raises Refused, also for a missing dependency: the hint then extends `command`.
+    `snapshot` names the history if it is one snapshot alone.
     """
     added = {key: write for key in include if (write := last_version(history, key))}
     tried = set(added.values())
     lacking: list[Dependency] = []
+    protections = Protections(history, cluster, snapshot)
     # Each round adds what the last one lacked, so that one refusal can name the dependencies of dependencies.
     while True:
-        planner = _Planner(history, cluster, missing_key)
+        planner = _Planner(history, cluster, missing_key, protections)
         for each, at in ((wanted, revision), *more):
             planner.select(each, at)
         planner.add(added.values())
@@ -230,6 +277,8 @@ def plan_undelete(
         planner.leave_out_impossible()
         planner.leave_out_orphans()
         planner.leave_out_harmful()
+        if not without_dependencies:
+            planner.add_erased_volumes()
         missing = planner.missing_dependencies(await_terminating=not without_dependencies)
         untried = [each for each in missing if each.needed not in tried]
         if without_dependencies or not untried:
@@ -271,10 +320,17 @@ def _lacks_dependencies(missing: Sequence[Dependency], impossible: Mapping[bytes
 class _Planner:
     """The steps of `plan_undelete`, in their order."""
 
-    def __init__(self, history: KeyHistory, cluster: RunningCluster, missing_key: Callable[[bytes], str]) -> None:
+    def __init__(
+        self,
+        history: KeyHistory,
+        cluster: RunningCluster,
+        missing_key: Callable[[bytes], str],
+        protections: Protections,
+    ) -> None:
         self.history = history
         self.cluster = cluster
         self.missing_key = missing_key
+        self.protections = protections
         self.wanted: dict[bytes, KeyWrite] = {}
         self.moments: dict[bytes, int] = {}
         self.named: set[bytes] = set()  # asked for by --object or --include
@@ -284,6 +340,9 @@ class _Planner:
         self.coming: dict[bytes, ObjectMetadata] = {}
         self.existing = 0
         self.back: list[KeyWrite] = []
+        self.equal: list[KeyWrite] = []
+        self.uids: dict[str, str] = {}
+        self.adopted: set[bytes] = set()
         self.conflicts: dict[bytes, Conflict] = {}
         self.left_out: dict[bytes, Obstacle] = {}
 
@@ -343,67 +402,38 @@ class _Planner:
     def compare(self, key: bytes, now: bytes) -> None:
         write, then = self.wanted[key], self.value(key)
         self.existing += 1
-        is_heartbeat = key.startswith(REGISTRY.encode()) and name_of(key) is None
-        if write.lease or is_heartbeat or objects.is_terminating(then) or objects.is_replaceable(key, then):
+        if write.lease or _is_heartbeat(key) or objects.is_terminating(then) or helm.is_pending(self.history, write):
             return
-        if helm.is_pending(self.history, write):
-            return
-        if objects.is_terminating(now):
+        old, live = objects.metadata_or_empty(then), objects.metadata_or_empty(now)
+        if old.uid and live.uid and old.uid != live.uid:
+            self.uids[old.uid] = live.uid
+        if objects.is_terminating(now) and not objects.is_replaceable(key, then):
             self.left_out[key] = _STILL_TERMINATING
-        elif state := objects.difference(key, then, now):
-            self.conflicts[key] = Conflict(write, state, fingerprint(key, now), self.protection(key, now, state))
-        elif self.history.next_deletion(write) and not objects.is_derived(key, then):
+        elif conflict := _conflict(self.history, write, then, now):
+            self.conflicts[key] = replace(conflict, protected=self.protections.reason(write, now))
+        elif conflict := self.tolerated_conflict(key, now):
+            self.conflicts[key] = conflict
+        elif objects.is_derived(key, then):
+            return
+        elif old.uid == live.uid and self.history.next_deletion(write):
             self.back.append(write)
-
-    def protection(self, key: bytes, now: bytes, state: str) -> str:
-        """Return why replacing an object could destroy data: Kubernetes reclaims a volume whose claim has gone."""
-        meta = objects.metadata(now)
-        if key.startswith((CLAIMS, VOLUMES)):
-            partner = objects.volume_of(now) if key.startswith(CLAIMS) else objects.claim_uid(now)
-            if partner or meta is None:  # an encrypted one may be bound
-                return _("--replace never replaces a bound claim or volume")
-        if state == "made-again" and meta is not None and meta.uid in self.claim_owners:
-            return _("--replace leaves it, because Kubernetes would delete the claims that it owns")
-        if objects.kind_of(key) == "statefulsets" and _drops_claims(self.value(key), now):
-            return _("--replace leaves it, because Kubernetes would delete the claims of the replicas added since")
-        return ""
-
-    @cached_property
-    def claim_owners(self) -> set[str]:
-        """The uids of the objects that own a claim now, directly or through others."""
-        uids: set[str] = set()
-        level = self.cluster.values(self.cluster.keys_under(CLAIMS))
-        while level:
-            metas = [objects.metadata_or_empty(value) for value in level.values()]
-            metas = [meta for meta in metas if not uids.issuperset(meta.owners)]
-            for meta in metas:
-                uids.update(meta.owners)
-            level = self.cluster.values(owner_keys(self.history, metas).values())
-        return uids
-
-    def steps_to_swap_claim(self, key: bytes) -> tuple[str, ...]:
-        """Return how to get a claim back on its old volume after this plan's writes, and keep the new volume too."""
-        name = name_of(key)
-        if name is None or not key.startswith(CLAIMS):
-            return ()
-        old = objects.volume_of(self.value(key))
-        new = objects.volume_of(self.cluster.values([key]).get(key, b""))
-        if not new or old in ("", new):
-            return ()
-        volume = VOLUMES + old.encode()
-        undelete = Rerun(("undelete", "--object", str(name), "--at", str(self.moments[key])))
-        if volume in self.coming or self.cluster.existing([volume]):
-            keep = _("Keep both volumes: `{retain}`", retain=retain_command((old, new)))
-        elif surviving_volume(self.history, volume):
-            keep = _("Keep the new volume: `{retain}`", retain=retain_command((new,)))
-            undelete = Rerun((*undelete.arguments, "--include", key_name(volume)))
         else:
-            return (_("Its old volume {volume} is gone.", volume=old),)
-        return (
-            keep,
-            _("Stop its pods and whatever made it again, then `{delete}`", delete=kubectl("delete", name)),
-            _("Bring the old claim back: `{undelete}`", undelete=undelete),
-        )
+            self.equal.append(write)
+
+    def tolerated_conflict(self, key: bytes, now: bytes) -> Conflict | None:
+        """Return a difference that counts only because `--object` names the object. `--replace` does not undo it."""
+        write, then = self.wanted[key], self.value(key)
+        if key not in self.named or key in self.added:
+            return None
+        parts = _content.changed_parts(objects.kind_of(key), then, now)
+        if parts and objects.is_derived(key, then):
+            reason = _("its controller sets its content. Put back the object that owns it")
+        elif parts and key.startswith(VOLUMES) and not self.history.next_deletion(write):
+            reason = _("--replace never sets the reclaim policy Delete. Edit it by hand")
+        else:
+            return None
+        state = "made-again" if objects.metadata_or_empty(then).uid in self.uids else "overwritten"
+        return Conflict(write, state, protected=reason, parts=parts)
 
     def leave_out_impossible(self) -> None:
         # Containers first: whether they come back decides about their contents.
@@ -430,31 +460,49 @@ class _Planner:
         for container in objects.containers_of(key):
             if container in self.absent_containers and container not in self.coming:
                 return _gone(container)
+        if key not in self.named and _erased_volume(self.history, write) == key:
+            claim = self.conflicts.get(objects.claim_key(self.value(key)))
+            if claim is not None and claim.state == "made-again":
+                return _ERASED
         return None
 
     def leave_out_orphans(self) -> None:
         """Leave out what the garbage collector would delete again, and the pods that a controller has replaced."""
-        owners = owner_keys(self.history, self.coming.values())
-        alive = set()
-        for value in self.cluster.values(set(owners.values()) - self.coming.keys()).values():
-            if not objects.is_terminating(value):
-                alive.add(objects.metadata_or_empty(value).uid)
         by_uid = {meta.uid: key for key, meta in self.coming.items()}
+        owners = owner_keys(self.history, self.coming.values()) | by_uid
+        alive = self.follow_owners(
+            {uid: owners[uid] for meta in self.coming.values() for uid in meta.owners if uid in owners}
+        )
         # Owners first, so that what they own is left out with them.
         for key in sorted(self.coming, key=lambda key: len(owner_chain(key, self.coming, by_uid))):
             meta = self.coming[key]
-            if not meta.owners or any(by_uid.get(uid) in self.coming for uid in meta.owners):
+            places = [owners.get(uid, b"") for uid in meta.owners]
+            running = [each in alive or each in self.adopted for each in places]
+            if not places or any(each in self.coming and not runs for each, runs in zip(places, running, strict=True)):
                 continue
             # An owner that the history does not show may be encrypted, and exist.
-            if all(uid in owners and uid not in alive for uid in meta.owners):
-                self.left_out[key] = self.left_out.get(owners[meta.owners[0]], _ORPHANED)
+            if all(places) and not any(running):
+                self.left_out[key] = self.left_out.get(places[0], _ORPHANED)
                 if self.left_out[key] in (_ORPHANED, _TERMINATING):
                     self.orphans.add(key)
-            elif key not in self.named and self.is_up_to_its_controller(key):
+            elif key not in self.named and key not in self.conflicts and self.is_up_to_its_controller(key):
                 self.left_out[key] = _REPLACED
             else:
+                if any(running) and objects.is_derived(key, self.value(key)):
+                    self.adopted.add(key)
                 continue
             del self.coming[key]
+
+    def follow_owners(self, owners: Mapping[str, bytes]) -> set[bytes]:
+        """Note the uid that each of these owners has after the writes. Return the keys of those that exist now."""
+        now = {
+            key: objects.metadata_or_empty(value) for key, value in self.cluster.values(set(owners.values())).items()
+        }
+        for uid, key in owners.items():
+            final = now.get(key) or self.coming.get(key)
+            if final is not None and final.uid not in ("", uid):
+                self.uids[uid] = final.uid
+        return {key for key, meta in now.items() if meta.uid and not meta.terminating}
 
     def is_up_to_its_controller(self, key: bytes) -> bool:
         value = self.value(key)
@@ -462,15 +510,34 @@ class _Planner:
 
     def leave_out_harmful(self) -> None:
         found = harmful(self.history, [self.wanted[key] for key in self.coming], self.cluster)
+        found |= _split_releases(self.history, self.versions(self.coming), self.cluster)
         for key, obstacle in found.items():
             self.left_out[key] = obstacle
             del self.coming[key]
         if found:
             self.leave_out_orphans()
 
+    def versions(self, keys: Iterable[bytes]) -> list[tuple[KeyWrite, int]]:
+        return [(self.wanted[key], self.moments[key]) for key in keys]
+
+    def add_erased_volumes(self) -> None:
+        """Add the volumes that went with these claims. A claim is Lost without its volume, and no namespace has that."""
+        volumes = {}
+        for key in (*self.coming, *(write.key for write in self.back)):
+            volume = VOLUMES + objects.volume_of(self.value(key)).encode() if key.startswith(CLAIMS) else b""
+            write = self.history.get(volume, self.moments[key]) if volume and volume not in self.wanted else None
+            # One that has kept its data is a dependency, and the operator decides about it.
+            if write is not None and not surviving_volume(self.history, volume):
+                value = self.history.value(write)
+                if objects.is_readable(value) and not objects.is_terminating(value):
+                    volumes[volume] = (write, self.moments[key])
+        for key in sorted(volumes.keys() - self.cluster.existing(volumes)):
+            self.wanted[key], self.moments[key] = volumes[key]
+            self.coming[key] = objects.metadata_or_empty(self.value(key))
+
     def missing_dependencies(self, *, await_terminating: bool) -> list[Dependency]:
         """Return what the objects need, and the history has, but neither the cluster nor the plan does."""
-        versions = [(self.wanted[key], self.moments[key]) for key in (*self.coming, *sorted(self.orphans))]
+        versions = self.versions((*self.coming, *sorted(self.orphans)))
         found = [each for each in dependencies(self.history, versions) if each.needed.key not in self.coming]
         # An orphan stays away, so only its topmost owner is asked for. The next round finds the rest.
         found = [each for each in found if each.dependent in self.coming or self.awaits_owner(each)]
@@ -491,34 +558,49 @@ class _Planner:
         writes = ordered(self.history, self.wanted, self.coming, paused=paused)
         left_out: dict[Obstacle, list[bytes]] = {}
         for key, obstacle in self.left_out.items():
-            left_out.setdefault(obstacle, []).append(key)
+            if key not in self.conflicts:
+                left_out.setdefault(obstacle, []).append(key)
         replaces = {key: each for key, each in self.conflicts.items() if key in self.coming}
-        conflicts = []
-        for key, conflict in self.conflicts.items():
-            if key not in replaces:
-                conflicts.append(replace(conflict, steps=self.steps_to_swap_claim(key)))
-        volumes = list(volume_cautions(self.history, writes, self.cluster.values))
-        services = service_cautions(self.history, writes, self.cluster.keys_under, self.cluster.values)
+        created = [write for write in writes if write.key not in replaces]
+        others = [*self.back, *self.equal, *(each.earlier for each in self.conflicts.values())]
+        volumes = list(volume_cautions(self.history, created, self.cluster.values, others=others))
+        services = service_cautions(self.history, created, self.cluster.keys_under, self.cluster.values)
+        definitions = _definition_cautions(self.history, self.versions(write.key for write in created), self.wanted)
         return UndeletePlan(
             revision,
             writes,
             self.existing,
             {obstacle: tuple(keys) for obstacle, keys in left_out.items()},
-            cautions=(*_needs(missing), *volumes, *services),
-            conflicts=tuple(conflicts),
+            cautions=(*_needs(missing), *volumes, *services, *definitions),
+            conflicts=tuple(self.unresolved(key) for key in self.conflicts if key not in replaces),
             replaces=replaces,
             back=tuple(self.back),
-            races=any(concerns_controllers(key, meta) for key, meta in self.coming.items()),
+            races=any(map(self.may_race, self.coming)),
             lacks_data=bool(volumes),
             retained=volumes_to_retain(self.history, writes),
             grants=grants(self.history, writes),
+            equal=tuple(self.equal),
+            uids=self.uids,
+            adopted=frozenset(self.adopted),
         )
 
+    def unresolved(self, key: bytes) -> Conflict:
+        """Return a conflict that stays, with its reason and its steps."""
+        conflict = self.conflicts[key]
+        if key in self.left_out:
+            return replace(conflict, protected=self.left_out[key].reason)
+        if conflict.protected and conflict.fingerprint:  # a tolerated one has none, and its reason is all the advice
+            return replace(conflict, steps=self.protections.steps(conflict.earlier, self.moments[key], self.coming))
+        return conflict
 
-def _drops_claims(then: bytes, now: bytes) -> bool:
-    """Return whether an earlier version of a StatefulSet would scale it down, and delete claims with the replicas."""
-    kept, running = objects.ordinals(then), objects.ordinals(now)
-    return objects.deletes_claims_when_scaled(then) and any(number not in kept for number in running)
+    def may_race(self, key: bytes) -> bool:
+        """Return whether the controllers may act on a write, so that they pause and the final check waits for them."""
+        meta = self.coming[key]
+        return concerns_controllers(key, meta) or (not meta.uid and bool(self.protections.lost_owner(self.wanted[key])))
+
+
+def _is_heartbeat(key: bytes) -> bool:
+    return key.startswith(REGISTRY.encode()) and name_of(key) is None
 
 
 def _gone(key: bytes) -> Obstacle:
@@ -527,7 +609,8 @@ def _gone(key: bytes) -> Obstacle:
         command = Rerun(("undelete", "--namespace", name))
         return Obstacle("namespace", _("their namespace is gone; `{undelete}` brings it back", undelete=command))
     command = Rerun(("undelete", "--object", f"crd/{name}"))
-    return Obstacle("definition", _("their definition is gone; `{undelete}` brings it back", undelete=command))
+    reason = _("their definition is gone. Bring it back with `{undelete}`, then repeat this command", undelete=command)
+    return Obstacle("definition", reason)
 
 
 def key_name(key: bytes) -> str:

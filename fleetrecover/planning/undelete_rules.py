@@ -1,8 +1,9 @@
 """The rules that hold for every `undelete`, whatever was selected.
 
 1. No data is erased because of our write: every volume is written with the reclaim policy Retain (`volumes_to_retain`), and
-   `--replace` leaves alone what holds a claim (`planning/undelete.py`).
-2. No live object is harmed: a Service does not come back on another's address or node port (`harmful`).
+   `--replace` changes no claim's volume (`planning/_undelete_conflicts.py`).
+2. No live object is harmed: a Service does not come back on another's address or node port (`harmful`), old records do not
+   hide a Helm release (`_split_releases`), and a replaced object keeps its uid, and so its dependents (`cluster/_content.py`).
 3. Access is not granted unseen: each role, binding and token is named before the prompt (`grants`). Nothing is added to a
    selection, so a narrowed request brings none from outside it.
 4. The controllers run again without us: each host ends its own pause (`apply/controllers.py`).
@@ -19,6 +20,7 @@ from typing import Protocol
 
 from fleetrecover.cluster import helm, objects
 from fleetrecover.cluster.objects import ENDPOINTS, SECRETS, SERVICES, VOLUMES, name_of
+from fleetrecover.commands.history import batches
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.language import _
 
@@ -48,6 +50,10 @@ _UNKNOWN_POLICY = Obstacle(
     "reclaim-policy",
     _("their reclaim policy cannot be read, and Delete would erase their data. Create them by hand, with Retain"),
 )
+_MAYBE_TOKEN = _("encrypted, so it may be a token")
+_INVALID_TOKEN = Obstacle(
+    "token", _("their ServiceAccount was made again, so they are no longer valid and Kubernetes would delete them")
+)
 
 
 def volumes_to_retain(history: KeyHistory, writes: Sequence[KeyWrite]) -> frozenset[bytes]:
@@ -61,8 +67,8 @@ def volumes_to_retain(history: KeyHistory, writes: Sequence[KeyWrite]) -> frozen
 
 
 def harmful(history: KeyHistory, writes: Sequence[KeyWrite], cluster: RunningCluster) -> dict[bytes, Obstacle]:
-    """Return the writes that must be left out, because they could erase data or take a live Service's traffic."""
-    found = {}
+    """Return the writes that must be left out, because they could erase data, or take a live Service's traffic or a token."""
+    found = dict.fromkeys(_invalid_tokens(history, writes, cluster), _INVALID_TOKEN)
     for write in writes:
         if write.key.startswith(VOLUMES) and not objects.is_readable(history.value(write)):
             found[write.key] = _UNKNOWN_POLICY
@@ -74,6 +80,67 @@ def harmful(history: KeyHistory, writes: Sequence[KeyWrite], cluster: RunningClu
         if endpoints in keys:
             found[endpoints] = obstacle
     return found
+
+
+def _invalid_tokens(history: KeyHistory, writes: Sequence[KeyWrite], cluster: RunningCluster) -> list[bytes]:
+    """Return the tokens that name another uid than that of the live ServiceAccount."""
+    accounts = {}
+    for write in writes:
+        marks = objects.labels_and_annotations(history.value(write)) if write.key.startswith(SECRETS) else {}
+        if uid := marks.get("kubernetes.io/service-account.uid"):
+            place = f"{objects.namespace_of(write.key)}/{marks.get('kubernetes.io/service-account.name')}"
+            accounts[write.key] = (f"/registry/serviceaccounts/{place}".encode(), uid)
+    live = cluster.values({account for account, __ in accounts.values()})
+    uids = {account: objects.metadata_or_empty(value).uid for account, value in live.items()}
+    return [key for key, (account, uid) in accounts.items() if uids.get(account, "") not in ("", uid)]
+
+
+def _split_releases(
+    history: KeyHistory, versions: Iterable[tuple[KeyWrite, int]], cluster: RunningCluster
+) -> dict[bytes, Obstacle]:
+    """Return the Helm records among these versions, each given with its moment, that do not fit the rest of their release."""
+    releases: dict[bytes, dict[KeyWrite, int]] = {}
+    for write, moment in versions:
+        if release := helm._release_and_number(write.key)[0]:
+            releases.setdefault(release, {})[write] = moment
+    found: dict[bytes, Obstacle] = {}
+    for release, coming in releases.items():
+        if obstacle := _release_obstacle(history, release, coming, cluster):
+            found |= {write.key: obstacle for write in coming}
+    return found
+
+
+def _release_obstacle(
+    history: KeyHistory, release: bytes, coming: Mapping[KeyWrite, int], cluster: RunningCluster
+) -> Obstacle | None:
+    """Helm takes the record with the highest number for the release that runs, and expects only one to be deployed."""
+    then = {}
+    for write in (*history.under(release, max(coming.values())), *coming):
+        if helm._release_and_number(write.key)[0] == release and not helm.is_pending(history, write):
+            then[write.key] = write
+    keys = {write.key for write in coming}
+    staying = {key for key in cluster.keys_under(release) if helm._release_and_number(key)[0] == release} - keys
+    newer, is_same_installation = staying - then.keys(), False
+    for batch in batches((key, then[key].size) for key in staying & then.keys()):
+        for key, now in cluster.values(batch).items():
+            earlier = history.value(then[key])
+            state = objects.difference(key, earlier, now)
+            if state:
+                newer.add(key)
+            if not state or (state == "overwritten" and objects.metadata(now) is not None):
+                is_same_installation = True
+    newest = max(then, key=helm._release_and_number)
+    if newer and (newest in keys or not is_same_installation):
+        reason = _(
+            "their Helm release was installed or upgraded since ({record}), and old records would contradict that one. "
+            "Change the release with Helm",
+            record=name_of(max(newer, key=helm._release_and_number)),
+        )
+        return Obstacle("helm-release", reason)
+    if newest not in keys | staying:
+        reason = _("a Helm release's records come back together, and {record} does not", record=name_of(newest))
+        return Obstacle("helm-release", reason)
+    return None
 
 
 def _taken_addresses(services: Mapping[bytes, bytes], cluster: RunningCluster) -> Iterator[tuple[bytes, Obstacle]]:
@@ -111,7 +178,7 @@ def grants(history: KeyHistory, writes: Sequence[KeyWrite]) -> dict[bytes, str]:
         if objects.grants_access(write.key, value):
             found[write.key] = _describe_grant(write.key, value)
         elif write.key.startswith(SECRETS) and objects.metadata(value) is None and not helm.is_record(write.key):
-            found[write.key] = _("encrypted, so it may be a token")
+            found[write.key] = _MAYBE_TOKEN
     return found
 
 

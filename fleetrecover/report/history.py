@@ -2,27 +2,34 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from rich.cells import cell_len
 from rich.console import Console
 
+from fleetrecover.cluster._changes import Overwrite
+from fleetrecover.cluster._content import OPAQUE
 from fleetrecover.cluster.deletions import Deletion, Scope
+from fleetrecover.cluster.dependencies import _erased_volume
 from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.object_lookup import ObjectVersion
-from fleetrecover.cluster.objects import DEFINITIONS, DERIVED, NAMESPACES, WORKLOADS, kind_of
+from fleetrecover.cluster.objects import DERIVED, WORKLOADS, kind_of
 from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.diagnosis.terminating import Terminating
-from fleetrecover.language import _, counted, formatted, joined, ngettext
+from fleetrecover.language import _, counted, formatted, joined
 from fleetrecover.planning.history_listing import Listing, list_deletions
 from fleetrecover.planning.undelete import Conflict, key_name
+from fleetrecover.planning.undelete_cautions import _erased_caution
+from fleetrecover.planning.undelete_rules import _MAYBE_TOKEN
 from fleetrecover.records.documents import SCHEMA, losses_document
+from fleetrecover.report._deletion_rows import short_name, wordings
 from fleetrecover.report.losses import object_rows
-from fleetrecover.report.overview import print_labelled
-from fleetrecover.report.tables import prose
+from fleetrecover.report.overview import LABEL, print_labelled
+from fleetrecover.report.tables import INDENT, prose, terminal_lines
+from fleetrecover.util.moments import zoned
 
 if TYPE_CHECKING:
     from fleetrecover.flows.history import OpenHistory
@@ -35,16 +42,10 @@ _MISSING = 100
 _EVERYTHING = Scope()
 _FIRST = (*WORKLOADS, "persistentvolumeclaims", "secrets", "namespaces")
 """The kinds that a plan names first."""
-_IMPORTANT = (
-    "clusterrolebindings",
-    "rolebindings",
-    *WORKLOADS,
-    "persistentvolumeclaims",
-    "persistentvolumes",
-    "secrets",
-    "services",
-)
-"""The kinds that a row names first, after namespaces and definitions."""
+_OVERWRITES = 20
+"""How many changed objects are shown without `-v`."""
+_ROW_LINES, _ROW_COLUMNS = 2, 80
+_ROLLING = ("deployments", "statefulsets", "daemonsets")
 _CHANGES = {
     "created": _("created"),
     "changed": _("changed"),
@@ -60,12 +61,19 @@ def _print_reach(out: Console, cluster: str, history: OpenHistory) -> None:
     print_labelled(out, _("From"), [history.dated(history.keys.first)])
     print_labelled(out, _("To"), [history.dated(history.keys.last)])
     if history.unpaired:
-        names = _some(list(history.unpaired)[::-1], whole=False)
+        names = _some([_with_time(history, name) for name in reversed(list(history.unpaired))], whole=False)
+        name, reason = list(history.unpaired.items())[-1]
         earlier = _("only in single snapshots, with `undelete --from`: {names}", names=names)
-        print_labelled(out, _("Earlier"), [earlier, list(history.unpaired.values())[-1]])
+        why = _("{name} does not pair with the WAL: {reason}", name=name, reason=reason)
+        print_labelled(out, _("Earlier"), [earlier, why])
     for warning in filter(None, (history.failure, history.clock_warning)):
         print_labelled(out, _("Check"), [warning])
     out.print()
+
+
+def _with_time(history: OpenHistory, snapshot: str) -> str:
+    taken = history.taken.get(snapshot)
+    return snapshot if taken is None else formatted("{} ({})", snapshot, zoned(taken.astimezone()))
 
 
 def print_history(
@@ -77,9 +85,15 @@ def print_history(
     whole: bool,
     begun: Sequence[Terminating] = (),
     scope: Scope = _EVERYTHING,
+    overwrites: Sequence[Overwrite] | None = None,
 ) -> None:
-    """Print the reach of the history, its deletions, and the command that brings them back if they are one accident."""
+    """Print the reach of the history, its deletions, and the command that brings them back if they are one accident.
+
+    `overwrites` is None if they were not looked for.
+    """
     _print_reach(out, cluster, history)
+    if overwrites is not None:
+        _print_overwrites(out, history, overwrites, whole=whole)
     if begun:
         _print_terminating(out, history, begun, whole=whole)
     if found:
@@ -88,27 +102,54 @@ def print_history(
         _print_offer(out, history, listing, scope)
     elif not begun:
         _print_no_deletions(out, history, scope)
+        if overwrites is None:
+            prose(out, _("With --since TIME, `history` also lists the objects that were overwritten."))
 
 
 def _print_no_deletions(out: Console, history: OpenHistory, scope: Scope) -> None:
     first, last = history.dated(max(history.keys.first, scope.since)), history.dated(history.keys.last)
+    if scope.since < history.keys.first and history.keys.first > 1:
+        prose(out, joined(" ", (_("The history only begins at {first}.", first=first), _why_no_earlier(history))))
     none = _(
         "No deletions from {first} to {last}, apart from objects that expired or were replaced.", first=first, last=last
     )
     if scope.namespaces or scope.prefix:
         none = _("No deletions from {first} to {last} match the filter.", first=first, last=last)
     prose(out, none)
-    if scope.since >= history.keys.first or history.keys.first == 1:
-        return
+
+
+def _why_no_earlier(history: OpenHistory) -> str:
     if history.unpaired:
-        prose(
-            out,
-            _("Earlier deletions are unknown. `undelete` searches the earlier snapshots for a namespace or object."),
-        )
-    elif history.replayed:
-        prose(out, _("Earlier deletions are unknown, because there is no earlier snapshot."))
-    else:
-        prose(out, _("Earlier deletions are unknown, because no snapshot pairs with the WAL."))
+        return _("Earlier deletions are unknown. `undelete` searches the earlier snapshots for a namespace or object.")
+    if history.replayed:
+        return _("Earlier deletions are unknown, because there is no earlier snapshot.")
+    return _("Earlier deletions are unknown, because no snapshot pairs with the WAL.")
+
+
+def _print_overwrites(out: Console, history: OpenHistory, found: Sequence[Overwrite], *, whole: bool) -> None:
+    if not found:
+        prose(out, _("No object was overwritten in that time, as far as the history reaches."))
+        out.print()
+        return
+    prose(out, _with_zone(history, _("Changes, newest first, each with the last moment before it")), style="bold")
+    shown = found if whole else found[:_OVERWRITES]
+    for each in shown:
+        text = formatted("{}: {}", short_name(each.key), _part_names(each.key, each.parts))
+        if each.count > 1:
+            text += _(" ({count:,} changes)", count=each.count)
+        _print_row(out, history, each.before, text)
+    if len(shown) < len(found):
+        prose(out, _("{count:,} more changed objects are hidden; -v shows them.", count=len(found) - len(shown)))
+    prose(out, _("To put a version back, give its revision to `undelete --object NAME --replace --at`."))
+    out.print()
+
+
+def _part_names(key: bytes, parts: Sequence[str]) -> str:
+    return _("encrypted content") if kind_of(key) and list(parts) == [OPAQUE] else ", ".join(parts)
+
+
+def _with_zone(history: OpenHistory, title: str) -> str:
+    return formatted("{} ({})", title, datetime.now().astimezone().tzname()) if history.clock else title
 
 
 def _print_terminating(out: Console, history: OpenHistory, begun: Sequence[Terminating], *, whole: bool) -> None:
@@ -124,12 +165,9 @@ def _print_terminating(out: Console, history: OpenHistory, begun: Sequence[Termi
 def _print_deletions(
     out: Console, history: OpenHistory, found: Sequence[Deletion], listing: Listing, *, whole: bool
 ) -> None:
-    title = _("Deletions, newest first, each with the last moment before it")
-    if history.clock:
-        title = formatted("{} ({})", title, datetime.now().astimezone().tzname())
-    prose(out, title, style="bold")
+    prose(out, _with_zone(history, _("Deletions, newest first, each with the last moment before it")), style="bold")
     for each in found if whole else listing.rows:
-        _print_row(out, history, each.before, _told(each, listing.needs.get(each.before, ())))
+        prose(out, _deletion_row(history, each, listing.needs.get(each.before, ())))
         if whole:
             _print_objects(out, each.objects, whole=True)
     if whole:
@@ -140,6 +178,18 @@ def _print_deletions(
         _print_row(out, history, rows[0].before, text)
     if hidden := listing.hidden + sum(len(rows) for __, rows in series[_SERIES:]):
         prose(out, _("{count:,} more deletions are hidden; -v shows them.", count=hidden))
+    elif any(len(each.keys) > 1 for each in listing.rows):
+        prose(out, _("-v lists every object of a row."))
+
+
+def _deletion_row(history: OpenHistory, deletion: Deletion, needs: Sequence[int]) -> str:
+    """Return the fullest wording that fits the lines of a row, or else the shortest."""
+    for text in wordings(deletion, needs):
+        row = _row(history, deletion.before, text)
+        lines = terminal_lines(row, _ROW_COLUMNS, "", INDENT)
+        if len(lines) <= _ROW_LINES and all(cell_len(line) <= _ROW_COLUMNS for line in lines):
+            break
+    return row
 
 
 def _print_offer(out: Console, history: OpenHistory, listing: Listing, scope: Scope) -> None:
@@ -179,6 +229,8 @@ def print_versions(
         shown = [each for each in found if whole or each.change != "status"]
         for each in shown:
             parts: list[str] = [_CHANGES[each.change]]
+            if each.parts:
+                parts[0] = formatted("{} ({})", parts[0], _part_names(key, each.parts))
             if each.size:
                 parts.append(_("{size:,} bytes", size=each.size))
             if each.uid:
@@ -187,17 +239,36 @@ def print_versions(
             _print_row(out, history, max(each.revision, history.keys.first), joined(", ", parts))
         if len(shown) < len(found):
             prose(out, _("{count:,} status updates are hidden; -v shows them.", count=len(found) - len(shown)))
+        for caution in _erased_cautions(history, key):
+            print_labelled(out, _("Check"), [caution])
         out.print()
     prose(out, _("To put a version back, give its revision to `undelete --object NAME --replace --at`."))
 
 
-def _print_row(out: Console, history: OpenHistory, revision: int, text: str) -> None:
-    """Print a line whose time and revision `--at` takes as they stand."""
+def _erased_cautions(history: OpenHistory, key: bytes) -> list[str]:
+    volumes = {_erased_volume(history.keys, write) for write in history.keys.versions(key)} - {b""}
+    return [_erased_caution(volume) for volume in sorted(volumes)]
+
+
+def _row(history: OpenHistory, revision: int, text: str) -> str:
+    """Return a line whose time and revision `--at` takes as they stand."""
     parts = [_("revision {revision}", revision=revision), text]
     if (second := history.clock.second_for(revision)) is not None:
         local = datetime.fromtimestamp(second)
         parts.insert(0, f"{local:%H:%M:%S}" if local.date() == datetime.now().date() else local.isoformat())
-    prose(out, joined("  ", parts))
+    return joined("  ", parts)
+
+
+def _print_row(out: Console, history: OpenHistory, revision: int, text: str) -> None:
+    prose(out, _row(history, revision, text))
+
+
+def _print_list(out: Console, label: str, lines: Sequence[str]) -> None:
+    """Print a label once, and each item on a line of its own."""
+    if lines:
+        print_labelled(out, label, lines[:1])
+    for line in lines[1:]:
+        prose(out, line, first=" " * LABEL, then=" " * LABEL)
 
 
 def _print_steps(out: Console, steps: Sequence[str]) -> None:
@@ -206,52 +277,9 @@ def _print_steps(out: Console, steps: Sequence[str]) -> None:
 
 
 def _some(names: Sequence[str], *, whole: bool, most: int = _NAMES) -> str:
-    if whole or len(names) <= most:
+    if whole or len(names) <= most + 1:  # one more name is no longer than its count
         return joined(", ", names)
     return joined(", ", [*names[:most], _("{more:,} not named", more=len(names) - most)])
-
-
-def _told(deletion: Deletion, needs: Sequence[int]) -> str:
-    """Name a row's most important objects, and say what became of them."""
-    keys = set(deletion.keys)
-    if deletion.whole:
-        keys.remove(NAMESPACES + deletion.namespace.encode())
-    named = _most_important(keys, deletion.roots)
-    listing: str = ", ".join(map(key_name, named))
-    if more := len(keys) - len(named):
-        listing = _("{names} and {more:,} more (-v lists them)", names=listing, more=more)
-    if deletion.whole:
-        listing = _("namespace {name}: {objects}", name=deletion.namespace, objects=listing or _("empty"))
-    if deletion.made_again:
-        listing += _(" (made again)") if len(deletion.keys) == 1 else _(" (some were made again)")
-    elif deletion.exists:
-        listing += _(" (exists again)")
-    elif deletion.deleted_again:
-        listing += _(" (came back, and was deleted again)")
-    if deletion.outside:
-        count = deletion.outside
-        listing += ngettext(
-            "; {count:,} more is outside the filter", "; {count:,} more are outside the filter", count, count=count
-        )
-    if needs:
-        listing += _("; needs the row of revision {revisions}", revisions=", ".join(map(str, needs)))
-    return listing
-
-
-def _most_important(keys: set[bytes], roots: frozenset[bytes]) -> list[bytes]:
-    """Return a few keys to name: what was asked to go, then what went with it. Each kind has one before any has two."""
-    seen = Counter[str]()
-    ranks = {}
-    for key in sorted(keys, key=lambda key: (key not in roots, key)):
-        kind = kind_of(key)
-        seen[kind] += 1
-        rank = _IMPORTANT.index(kind) if kind in _IMPORTANT else len(_IMPORTANT)
-        if key.startswith((NAMESPACES, DEFINITIONS)):
-            ranks[key] = (False, False, 0, -1)
-        else:
-            is_minor = kind in DERIVED and key not in roots
-            ranks[key] = (is_minor, key not in roots or seen[kind] > 1, seen[kind], rank)
-    return sorted(ranks, key=ranks.__getitem__)[: _NAMES + 1]
 
 
 def _print_objects(out: Console, objects: Losses, *, whole: bool) -> None:
@@ -259,7 +287,10 @@ def _print_objects(out: Console, objects: Losses, *, whole: bool) -> None:
     everything.sort(key=lambda each: (each["kind"] not in _FIRST, each["kind"] in DERIVED))
     groups = everything
     if not whole:
-        groups = [{**each, "names": each["names"][:_NAMES]} for each in groups[:_GROUPS]]
+        groups = groups[:_GROUPS]
+        for each in groups:
+            if each["count"] > _NAMES + 1:
+                each["names"] = each["names"][:_NAMES]
     for __, kind, place, names in object_rows({"groups": groups}):
         where = _(" in {place}", place=place) if place else ""
         prose(out, formatted("{}{}: {}", kind, where, names), first="  ", then=" " * 6)
@@ -287,8 +318,10 @@ def versions_document(
     for key, found in versions.items():
         for each in found:
             facts = {"name": key_name(key), "change": each.change, "uid": each.uid or None, "size": each.size}
-            rows.append(_moment(history, max(each.revision, history.keys.first)) | facts)
-    return history_document(cluster, history, ()) | {"versions": rows}
+            rows.append(_moment(history, max(each.revision, history.keys.first)) | facts | {"parts": list(each.parts)})
+    document = history_document(cluster, history, ())
+    document["cautions"] += [caution for key in versions for caution in _erased_cautions(history, key)]
+    return document | {"versions": rows}
 
 
 def history_document(
@@ -298,11 +331,12 @@ def history_document(
     begun: Sequence[Terminating] = (),
     *,
     scope: Scope = _EVERYTHING,
+    overwrites: Sequence[Overwrite] | None = None,
 ) -> dict[str, Any]:
     """Return the document of `history --json`."""
     moment = partial(_moment, history)
     listing = list_deletions(history.keys, found, begun, scope)
-    return {
+    document: dict[str, Any] = {
         "schema": SCHEMA,
         "cluster": cluster,
         "snapshot": history.snapshot or None,
@@ -318,6 +352,8 @@ def history_document(
                 "whole_namespace": each.whole,
                 "exists_again": each.exists,
                 "made_again": each.made_again,
+                "erased": [key_name(key) for key in sorted(each.erased)],
+                "follows": each.follows or None,
                 "recurring": each.series or None,
                 "needs": list(listing.needs.get(each.before, ())),
                 "objects": _groups(each.objects),
@@ -337,6 +373,18 @@ def history_document(
         "cautions": list(filter(None, (history.failure, history.clock_warning))),
         "next": str(listing.command) if listing.command else None,
     }
+    if overwrites is not None:
+        document["changes"] = [
+            {
+                **moment(each.before),
+                "last_revision": each.last,
+                "name": key_name(each.key),
+                "count": each.count,
+                "parts": list(each.parts),
+            }
+            for each in overwrites
+        ]
+    return document
 
 
 def print_undelete_plan(out: Console, cluster: str, report: UndeleteReport, *, whole: bool) -> None:
@@ -349,10 +397,8 @@ def print_undelete_plan(out: Console, cluster: str, report: UndeleteReport, *, w
     print_labelled(out, _("Source"), [report.source])
     if unchanged := _unchanged(report):
         print_labelled(out, _("Unchanged"), [_("{keys} that the cluster has", keys=counted(unchanged, "key"))])
-    for conflict in plan.replaces.values():
-        print_labelled(out, _("Replaces"), [_named(conflict)])
-    for key, detail in plan.grants.items():  # each by name, however many there are
-        print_labelled(out, _("Access"), [formatted("{} ({})", key_name(key), detail) if detail else key_name(key)])
+    _print_list(out, _("Replaces"), [_named(each) for each in plan.replaces.values()])
+    _print_grants(out, plan.grants)
     _print_remarks(out, report, whole=whole)
     if report.pauses:
         pause = _(
@@ -369,11 +415,27 @@ def print_undelete_plan(out: Console, cluster: str, report: UndeleteReport, *, w
         )
         print_labelled(out, _("Can race"), [race])
         _print_steps(out, report.pause_steps)
-    print_labelled(out, _("Downtime"), [_("none (the cluster stays available)")])
+    downtime = _("none (the cluster stays available)")
+    if rolling := [key for key, each in plan.replaces.items() if kind_of(key) in _ROLLING and "spec" in each.parts]:
+        downtime = _(
+            "the pods of {names} roll to the earlier spec, as after kubectl apply. The cluster stays available.",
+            names=_some([key_name(key) for key in rolling], whole=whole, most=_MISSING),
+        )
+    print_labelled(out, _("Downtime"), [downtime])
     rollback = _("delete the objects again (`undo` does not cover this run)")
     if plan.replaces:
         rollback = _("the result gives each replaced version's revision, for --at (`undo` does not cover this run)")
     print_labelled(out, _("Rollback"), [rollback])
+
+
+def _print_grants(out: Console, grants: Mapping[bytes, str]) -> None:
+    """Name each one, however many there are. Encrypted Secrets come last and together, so that they hide no binding."""
+    encrypted = [key_name(key) for key, detail in grants.items() if detail is _MAYBE_TOKEN]
+    for key, detail in grants.items():
+        if detail is not _MAYBE_TOKEN:
+            print_labelled(out, _("Access"), [formatted("{} ({})", key_name(key), detail) if detail else key_name(key)])
+    if encrypted:
+        print_labelled(out, _("Access"), [_("encrypted, so they may be tokens: {names}", names=", ".join(encrypted))])
 
 
 def _unchanged(report: UndeleteReport) -> int:
@@ -381,7 +443,13 @@ def _unchanged(report: UndeleteReport) -> int:
 
 
 def _named(conflict: Conflict) -> str:
-    return formatted("{} ({})", key_name(conflict.earlier.key), _STATES[conflict.state])
+    key = conflict.earlier.key
+    named = formatted("{} ({})", key_name(key), _STATES[conflict.state])
+    if not conflict.parts or not kind_of(key):
+        return named
+    if conflict.parts == (OPAQUE,):
+        return _("{name} is encrypted, and may differ", name=named)
+    return _("{name} differs in {parts}", name=named, parts=", ".join(conflict.parts))
 
 
 def _print_remarks(out: Console, report: UndeleteReport, *, whole: bool) -> None:
@@ -392,7 +460,7 @@ def _print_remarks(out: Console, report: UndeleteReport, *, whole: bool) -> None
         print_labelled(out, _("Left out"), [formatted("{}: {}", names, obstacle.reason)])
     if replaceable := [_named(each) for each in plan.conflicts if not each.protected]:
         advice = _("The same command with --replace puts the earlier versions back.")
-        print_labelled(out, _("Not back"), [joined(", ", replaceable), advice])
+        _print_list(out, _("Not back"), [*replaceable, advice])
     for conflict in plan.conflicts:
         if conflict.protected:
             print_labelled(out, _("Not back"), [formatted("{}: {}", _named(conflict), conflict.protected)])
@@ -425,9 +493,11 @@ def print_undeleted(out: Console, report: UndeleteReport, *, whole: bool) -> Non
                 seconds=report.pause_seconds,
             ),
         )
-    for key, revision in report.replaced.items():
-        where = _("the replaced {name} is at revision {revision}", name=key_name(key), revision=revision)
-        print_labelled(out, _("Rollback"), [where])
+    replaced = [
+        _("the replaced {name} is at revision {revision}", name=key_name(key), revision=revision)
+        for key, revision in report.replaced.items()
+    ]
+    _print_list(out, _("Rollback"), replaced)
     _print_remarks(out, report, whole=whole)
 
 
@@ -453,6 +523,8 @@ def undelete_document(cluster: str, report: UndeleteReport) -> dict[str, Any]:
             {
                 "name": key_name(each.earlier.key),
                 "state": each.state,
+                "parts": list(each.parts),
+                "reason": each.protected or None,
                 "replaceable": not each.protected,
                 "steps": list(each.steps),
             }

@@ -10,19 +10,33 @@ BOUND = bytes_field(1, b"Bound")
 
 def test_every_object_that_is_not_back_is_named_but_no_replaced_pod():
     story = Story()
-    for name in ("gone", "going", "other", "overtaken", "updated"):
+    for name in ("gone", "going", "other", "overtaken", "same", "updated"):
         story.put(f"secrets/shop/{name}")
     story.put("pods/shop/p", controller="r")
     writes = list(story.history.under(b""))
     story.delete("secrets/shop/gone", "pods/shop/p")
     story.put("secrets/shop/going", terminating=True)
     story.put("secrets/shop/other", uid="new")
-    story.put("secrets/shop/overtaken", uid="new")
+    story.put("secrets/shop/overtaken", uid="new", spec=b"generated")
+    story.put("secrets/shop/same", uid="new")
     story.put("secrets/shop/updated", spec=b"by its operator")
-    written = {each.key for each in writes} - {key_of("secrets/shop/overtaken")}
-    vanished, [conflict] = read_back(story, story.history, writes, written)
+    written = {each.key for each in writes} - {key_of("secrets/shop/overtaken"), key_of("secrets/shop/same")}
+    vanished, [overtaken, updated] = read_back(story, story.history, writes, written)
     assert list(map(key_name, vanished)) == ["secrets/shop/going", "secrets/shop/gone", "secrets/shop/other"]
-    assert key_name(conflict.earlier.key) == "secrets/shop/overtaken"
+    assert (key_name(overtaken.earlier.key), overtaken.protected) == ("secrets/shop/overtaken", "")
+    assert updated.parts == ("data",) and "after it was written" in updated.protected
+
+
+def test_a_new_status_or_heartbeat_after_the_write_is_no_difference():
+    story = Story()
+    story.put("deployments/shop/web")
+    story.put("statefulsets/shop/db", b"k8s:enc:aescbc:v1:one:a")
+    story.tick(100)
+    writes = list(story.history.under(b""))
+    story.put("deployments/shop/web", status=b"ready")
+    story.put("statefulsets/shop/db", b"k8s:enc:aescbc:v1:one:b")
+    story.tick(102)
+    assert read_back(story, story.history, writes, {each.key for each in writes}) == ([], [])
 
 
 def test_a_claim_counts_once_its_old_volume_is_bound_to_it():

@@ -10,6 +10,8 @@ from fleetrecover.lab.system import wait_until
 
 GROUPS = {
     **dict.fromkeys(("deployments", "statefulsets", "replicasets", "controllerrevisions"), "apis/apps/v1"),
+    "daemonsets": "apis/apps/v1",
+    **dict.fromkeys(("cronjobs", "jobs"), "apis/batch/v1"),
     "clusterroles": "apis/rbac.authorization.k8s.io/v1",
     "customresourcedefinitions": "apis/apiextensions.k8s.io/v1",
     "widgets": "apis/lab.test/v1",
@@ -56,6 +58,19 @@ class Kube:
     def make(self, name, metadata=(), **body):
         collection, own = path(name).rsplit("/", 1)
         return self.api.request("POST", collection, {"metadata": {"name": own, **dict(metadata)}, **body})
+
+    def patch(self, name, **body):
+        return self.api.request("PATCH", path(name) + "/status" * ("status" in body), body)
+
+    def define_widgets(self):
+        schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+        versions = [{"name": "v1", "served": True, "storage": True, "schema": schema}]
+        names = {"plural": "widgets", "kind": "Widget"}
+        self.make(
+            "customresourcedefinitions/widgets.lab.test",
+            spec={"group": "lab.test", "scope": "Namespaced", "names": names, "versions": versions},
+        )
+        self.type("kubectl wait --for=condition=Established crd/widgets.lab.test")
 
     def delete(self, *names, wait=True):
         for name in names:

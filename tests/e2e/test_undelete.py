@@ -6,6 +6,7 @@ import shlex
 import signal
 from base64 import b64decode
 from dataclasses import replace
+from datetime import UTC, datetime
 
 import pytest
 import yaml
@@ -288,14 +289,7 @@ def test_a_volumes_files_survive_the_rescue_of_its_claim_and_itself(fleet, progr
 def test_a_held_resource_and_all_of_the_default_namespace_come_back_by_the_printed_steps(fleet, programs):
     lab, tool = fleet(1, "3.5.16", kubernetes_version="1.34.3")
     kube, widget = Kube(lab, programs), "widgets/default/main"
-    schema = {"openAPIV3Schema": {"type": "object"}}
-    versions = [{"name": "v1", "served": True, "storage": True, "schema": schema}]
-    names = {"plural": "widgets", "kind": "Widget"}
-    kube.make(
-        "customresourcedefinitions/widgets.lab.test",
-        spec={"group": "lab.test", "scope": "Namespaced", "names": names, "versions": versions},
-    )
-    kube.type("kubectl wait --for=condition=Established crd/widgets.lab.test")
+    kube.define_widgets()
     made = kube.make(widget, {"finalizers": ["lab.test/cleanup"]}, apiVersion="lab.test/v1", kind="Widget")
     kube.await_renewals(2)
     kube.delete(widget, wait=False)
@@ -368,7 +362,7 @@ def test_the_printed_steps_save_a_terminating_claim_and_keep_both_volumes(fleet,
     ran = tool.run(*shlex.split(command)[1:], "--yes", lab.name)
     assert ran.code == 10 and "Can race:" in ran.err and password(kube, "db") == "generated", ran.err
     assert "To pause them by hand" in ran.err
-    assert set(re.findall(r"(\S+) \(made again\)", ran.out)) == {"namespaces/shop", "secrets/shop/db", claim}
+    assert set(re.findall(r"(\S+) \(made again\)", ran.out)) == {"secrets/shop/db", claim}
     done = typed(tool, lab, command + " --replace", code=10)
     assert password(kube, "db") == "hunter2" and kube.bound() == {"data": new}
 
@@ -401,3 +395,115 @@ def test_repeated_rescues_of_a_thousand_objects(fleet):
         assert kube.state() == had
     kube.await_renewals(15)
     assert kube.state() == had
+
+
+def owned_by(owner):
+    meta = owner["metadata"]
+    reference = {"apiVersion": owner["apiVersion"], "kind": owner["kind"], "name": meta["name"], "uid": meta["uid"]}
+    return {"ownerReferences": [reference | {"controller": True}]}
+
+
+def with_image(name, image, **spec):
+    workload = pods_of(name, **spec)
+    workload["template"]["spec"] = {"containers": [{"name": "main", "image": image}]}
+    return workload
+
+
+def images(kube, app):
+    pods = [each for each in kube.all("pods").values() if each["metadata"]["labels"]["app"] == app]
+    return sorted(each["spec"]["containers"][0]["image"] for each in pods)
+
+
+@SLOW
+def test_after_replace_pods_roll_and_a_restarted_controller_manager_collects_nothing(fleet, programs):
+    """No pod becomes ready here, so a rollout stays at its first step: one pod of the earlier spec beside the live ones."""
+    lab, tool = fleet(1, "3.5.16", kubernetes_version="1.34.3")
+    kube, widget = Kube(lab, programs), "widgets/shop/main"
+    kube.define_widgets()
+    kube.make("namespaces/shop")
+    kube.make("nodes/worker")
+
+    def deploy(life):
+        owner = owned_by(kube.make(widget, apiVersion="lab.test/v1", kind="Widget", spec={"life": life}))
+        for name in ("db", life):
+            kube.make(f"secrets/shop/{name}", owner, stringData={"password": life})
+        kube.make("deployments/shop/web", spec=with_image("web", life, replicas=2))
+        kube.make("statefulsets/shop/db", spec=with_image("db", life, serviceName=life))
+        agent = with_image("agent", life)
+        agent["template"]["spec"]["tolerations"] = [{"operator": "Exists"}]
+        kube.make("daemonsets/shop/agent", spec=agent)
+        kube.make("services/shop/web", spec=NODE_PORT)
+        until(lambda: len(kube.all("pods")) == 4, "the pods")
+
+    def uids():
+        kinds = ("widgets", "secrets", "deployments", "statefulsets", "daemonsets", "replicasets", "services")
+        found = {each["metadata"]["uid"] for kind in kinds for each in kube.all(kind).values()}
+        return found | {
+            pod["metadata"]["uid"] for name, pod in kube.all("pods").items() if not name.startswith("agent")
+        }
+
+    deploy("old")
+    address, before = kube.get("services/shop/web")["spec"]["clusterIP"], lab.client().revision()
+    kube.delete(widget, "deployments/shop/web", "statefulsets/shop/db", "daemonsets/shop/agent", "services/shop/web")
+    until(lambda: not kube.all("pods") and not kube.all("secrets"), "the garbage collector")
+    kube.make("services/default/holder", spec={"clusterIP": address, "ports": [{"port": 80}]})
+    deploy("new")
+    kube.delete("services/default/holder")
+    live = uids()
+
+    done = typed(tool, lab, f"fleetrecover undelete --namespace shop --at {before} --replace", code=10)
+    assert [each["name"] for each in done["not_back"]] == ["services/shop/web", "statefulsets/shop/db"]
+    lab.shell("etcd1", "docker restart kube-controller-manager")
+    kube.make(
+        "configmaps/shop/probe", owned_by({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a", "uid": "0"}})
+    )
+    until(lambda: not kube.get("configmaps/shop/probe"), "the garbage collector")
+    kube.await_renewals(30)
+    assert live <= uids() and kube.get(widget)["spec"] == {"life": "old"}
+    assert [password(kube, name) for name in ("db", "old", "new")] == ["old", "old", "new"]
+    assert images(kube, "web") == ["new", "new", "old"] and images(kube, "agent") == ["old"]
+
+    for conflict in done["not_back"]:
+        delete, undelete = map(command_in, conflict["steps"])
+        kube.type(delete)
+        typed(tool, lab, undelete)
+    assert kube.get("services/shop/web")["spec"]["clusterIP"] == address
+    typed(tool, lab, f"fleetrecover undelete --namespace shop --at {before}")
+
+
+@SLOW
+def test_history_since_lists_one_rollout_among_cron_jobs_and_heartbeats_and_undelete_reverses_it(fleet):
+    lab, tool = fleet(1, "3.5.16", kubernetes_version="1.34.3")
+    kube = Kube(lab)
+    kube.make("namespaces/shop")
+    kube.make("deployments/shop/web", spec=with_image("web", "right", strategy={"type": "Recreate"}))
+    job = {"spec": {"template": {"spec": {**POD, "restartPolicy": "Never"}}}}
+    kube.make(
+        "cronjobs/shop/report", spec={"schedule": "* * * * *", "successfulJobsHistoryLimit": 1, "jobTemplate": job}
+    )
+    kube.await_renewals(3)
+    since, finished = lab.client().revision(), set()
+    kube.make("nodes/worker")
+    kube.make("persistentvolumeclaims/shop/data", spec=CLAIM)
+    kube.add_volumes(1)
+    kube.patch("deployments/shop/web", spec={"template": with_image("web", "wrong")["template"]})
+
+    def has_run_three_jobs():
+        beat = {"type": "Ready", "status": "True", "lastHeartbeatTime": f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}"}
+        kube.patch("nodes/worker", status={"conditions": [beat]})
+        for name in kube.all("pods").keys() - finished:
+            if name.startswith("report"):
+                kube.patch(f"pods/shop/{name}", status={"phase": "Succeeded"})
+                finished.add(name)
+        return len(finished) >= 3
+
+    wait_until(has_run_three_jobs, "three jobs", 600, 2)
+    for words in ((), ("--namespace", "shop")):
+        history = document(tool, "history", "--since", str(since), *words)
+        [change] = history["changes"]
+        assert (change["name"], change["parts"], history["deletions"]) == ("deployments/shop/web", ["spec"], [])
+    screen = tool.run("history", "--since", change["approximate_time"]).out
+    assert "deploy/shop/web: spec" in screen and "wrong" not in screen
+
+    typed(tool, lab, f"fleetrecover undelete --object deploy/shop/web --replace --at {change['revision']}")
+    assert kube.get("deployments/shop/web")["spec"]["template"]["spec"]["containers"][0]["image"] == "right"

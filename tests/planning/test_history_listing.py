@@ -68,7 +68,7 @@ def test_a_deletion_that_was_reversed_does_not_compete_with_a_later_one_of_the_s
 def test_a_cluster_role_binding_deleted_at_the_same_time_is_listed_but_not_offered():
     cluster = Cluster("clusterrolebindings/contractor", "deployments/shop/web")
     row = cluster.later("clusterrolebindings/contractor", "deployments/shop/web")
-    assert cluster.offer() is None and "clusterrolebindings/contractor, deployments/shop/web" in cluster.screen()
+    assert cluster.offer() is None and "shop: clusterrolebindings/contractor, deploy/web" in cluster.screen()
     assert cluster.offer("shop") == f"--deletion {row} --namespace shop"
 
 
@@ -106,7 +106,7 @@ def test_consecutive_deletions_are_not_recurring_and_hide_no_other_kind():
     for name in ("secrets/shop/db", *names):
         cluster.later(name)
     screen = cluster.screen()
-    assert "recurring" not in screen and "secrets/shop/db" in screen and "6 more deletions are hidden" in screen
+    assert "recurring" not in screen and "shop: secrets/db" in screen and "6 more deletions are hidden" in screen
 
 
 def test_deleting_an_owned_object_is_routine_once_it_is_replaced_except_for_secrets_and_claims():

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from fleetrecover.cluster.deletions import Scope, deletions, deletions_in
-from fleetrecover.cluster.objects import ObjectName
+from fleetrecover.cluster.objects import ObjectName, metadata
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.protobuf import bytes_field, number_field
 from fleetrecover.planning.history_listing import list_deletions
@@ -149,7 +149,7 @@ def test_no_transaction_ends_between_an_owner_and_its_claims(story):
 def test_recreated_or_edited_objects_conflict_but_status_changes_and_defaults_do_not(story):
     for name in ("secrets/shop/new", "secrets/shop/edited", "deployments/shop/d", "serviceaccounts/shop/default"):
         at = story.put(name)
-    story.put("secrets/shop/new", uid="new")
+    story.put("secrets/shop/new", uid="new", spec=b"generated")
     story.put("secrets/shop/edited", spec=b"other")
     story.put("deployments/shop/d", status=b"ready")
     story.put("serviceaccounts/shop/default", uid="by-kubernetes")
@@ -160,18 +160,18 @@ def test_recreated_or_edited_objects_conflict_but_status_changes_and_defaults_do
     assert names(plan) == ["secrets/shop/new", "secrets/shop/edited"] and not plan.is_partial and not plan.races
 
 
-def test_replace_spares_a_bound_claim_and_its_owners(story):
+def test_replace_spares_a_bound_claim_and_keeps_the_uids_of_its_owners(story):
     widget, sts, claim = "lab.test/widgets/shop/w", "statefulsets/shop/s", "persistentvolumeclaims/shop/data"
     for name in (widget, sts, "persistentvolumes/old"):
         story.put(name)
     at = story.put(claim, spec=bytes_field(3, b"old"))
-    story.put(widget, uid="new/w")
+    story.put(widget, uid="new/w", spec=b"other")
     story.put(sts, uid="new/s", controller="new/w")
     story.put(claim, uid="new", controller="new/s", spec=bytes_field(3, b"new"))
     plan = planned(story, at=at, replace=True)
-    assert not plan.writes and list(conflicts(plan).values()) == [("made-again", True)] * 3
-    [steps] = [each.steps for each in plan.conflicts if each.steps]
-    assert "kubectl patch pv old new" in steps[0]
+    assert [metadata(plan.value(story.history, each)).uid for each in plan.writes] == ["new/s", "new/w"]
+    assert conflicts(plan) == {claim: ("made-again", True)}
+    assert "kubectl patch pv old new" in plan.conflicts[0].steps[0]
 
 
 def test_a_job_that_has_finished_since_does_not_run_again(story):
@@ -181,15 +181,6 @@ def test_a_job_that_has_finished_since_does_not_run_again(story):
     story.delete("jobs/shop/j", "pods/shop/j-1")
     plan = planned(story, at=at)
     assert left_out(plan) == {"routine": ["jobs/shop/j", "pods/shop/j-1"]} and not plan.is_partial
-
-
-def test_the_dependents_of_a_recreated_owner_are_restored_only_with_replace(story):
-    story.put("deployments/shop/d")
-    at = story.put("replicasets/shop/r", controller="deployments/shop/d")
-    story.delete("deployments/shop/d", "replicasets/shop/r")
-    story.put("deployments/shop/d", uid="new")
-    assert left_out(planned(story, at=at)) == {"owner": ["replicasets/shop/r"]}
-    assert names(planned(story, at=at, replace=True)) == ["deployments/shop/d", "replicasets/shop/r"]
 
 
 def test_each_namespace_is_restored_from_its_own_revision(story):

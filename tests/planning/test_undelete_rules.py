@@ -11,10 +11,11 @@ from dataclasses import dataclass, field
 
 import pytest
 
+from fleetrecover.apply.undelete import read_back
 from fleetrecover.cli.subcommands.history import _object_names, _wanted
 from fleetrecover.cluster.deletions import Scope, deletions_in
 from fleetrecover.errors import Refused
-from fleetrecover.etcd.protobuf import bytes_field, number_field
+from fleetrecover.etcd.protobuf import bytes_field, fields, number_field
 from fleetrecover.flows.history import OpenHistory
 from fleetrecover.flows.undelete import UndeleteReport
 from fleetrecover.flows.undelete_selection import UndeleteOptions, select, with_rest_of_rows
@@ -78,6 +79,21 @@ def application(namespace, number, draw):
     }
 
 
+def at_path(data, *path):
+    found = [each.data for each in fields(data) if each.number == path[0]]
+    return [inner for each in found for inner in at_path(each, *path[1:])] if path[1:] else found
+
+
+def decoded(value):
+    """Return an object's uid, its owners' uids, and all that `undelete` must make equal."""
+    if not value.startswith(b"k8s\0"):
+        return None, [], value
+    [raw] = at_path(value[4:], 2)
+    [uid], [spec] = at_path(raw, 1, 5), at_path(raw, 2)
+    labels, finalizers, owners = at_path(raw, 1, 11), at_path(raw, 1, 14), at_path(raw, 1, 13, 3)
+    return uid, at_path(raw, 1, 13, 4), (labels, finalizers, owners, spec.replace(b"Delete", b"Retain"))
+
+
 class World:
     """Two applications. Some of their objects are deleted, and the cluster lives on."""
 
@@ -127,9 +143,70 @@ class World:
         self.story.delete_namespace(namespace, *filter(self.exists, names))
         self.encrypted_claims.difference_update(names)
 
+    def live_on(self):
+        """Overwrite some objects, and make some again as GitOps does: with a new uid, and new dependents."""
+        uids = {}
+        for name, each in list(self.objects.items()):  # an owner comes before what it owns
+            owner = each.fields.get("controller", "")
+            is_gone = not self.exists(name)
+            if (
+                "value" in each.fields
+                or name in self.encrypted_claims
+                or self.draw.random() < (0.3 if is_gone else 0.7)
+            ):
+                continue
+            if owner and not self.exists(owner):
+                continue
+            edits = [{"labels": {"by": "laptop"}}, {"finalizer": "lab.test/hold"}, {}, {}]
+            if not (each.holds or each.claim):
+                edits.append({"spec": each.fields.get("spec", b"") + nested(30, "edited")})
+            if owner:
+                edits.append({"controller": ""})
+            uids[name] = f"again/{name}" if is_gone else name
+            edited = each.fields | {"controller": uids.get(owner, owner)} | self.draw.choice(edits)
+            self.story.put(name, uid=uids[name], **edited)
+            if is_gone and name.startswith(("deployments", "lab.test")):
+                *__, kind, namespace, __ = name.split("/")
+                self.story.put(f"configmaps/{namespace}/of-new-{kind}", controller=uids[name])
+
     def write(self, plan):
+        history = self.story.history
         for write in plan.writes:
-            self.story.put(write.key.decode(), plan.value(self.story.history, write))
+            self.story.put(write.key.decode(), plan.value(history, write, history.value_at(write.key)))
+
+    def orphans(self):
+        history = self.story.history
+        live = {write.key: decoded(history.value(write)) for write in history.under(b"/registry/")}
+        uids = {uid for uid, __, __ in live.values()}
+        return {key for key, (__, owners, __) in live.items() if not uids.issuperset(owners)}
+
+    def judge_rescue(self, plan, command, requested):
+        """Write a plan, and compare each requested version with the cluster. Return what there was to decide."""
+        history, orphans = self.story.history, self.orphans()
+        before = {write.key: decoded(history.value_at(write.key)) for write in requested if history.get(write.key)}
+        self.write(plan)
+        assert self.orphans() <= orphans, f"{command} leaves an object whose owner does not exist"
+        written = {write.key for write in plan.writes}
+        assert read_back(self.story, history, plan.writes, written, plan=plan) == ([], [])
+        result = printed(print_undeleted, UndeleteReport(plan, "", "", "undeleted", "run"), whole=False)
+        conflicts = {each.earlier.key: each for each in plan.conflicts}
+        met = set() if plan.is_partial else {"all equal"}
+        for write in requested:
+            key, (old_uid, old_owners, wanted) = write.key, decoded(history.value(write))
+            uid, owners, content = decoded(history.value_at(key))
+            if content != wanted:
+                assert plan.is_partial and key_name(key) in result, f"{command} is silent about {key}"
+                assert key not in conflicts or conflicts[key].protected or "--replace" not in command
+                met.add("differs")
+                continue
+            assert key not in conflicts, f"{command} names {key}, which is equal"
+            if key in before:
+                assert uid == before[key][0], f"{command} changes the uid of {key}"
+                life = "made again" if uid != old_uid else "kept"
+                met.add(f"{life}, {'replaced' if key in written else 'equal'}")
+            if key in written and owners != old_owners:
+                met.add("new owner")
+        return met
 
     def exists(self, name):
         return bool(self.story.history.get(key_of(name)))
@@ -303,3 +380,32 @@ def test_what_went_just_before_its_namespace_is_named_and_the_printed_command_br
             is_taken = world.objects[name].holds and world.exists("services/specs/pay/api-30001")
             assert world.exists(name) or is_taken, f"seed {seed}: {name}"
     assert followed >= len(SEEDS) / 2
+
+
+@pytest.mark.long
+def test_after_overwrites_and_recreations_every_difference_is_named_and_no_object_loses_its_owner():
+    met = Counter()
+    for seed in SEEDS:
+        world = World(seed)
+        world.live_on()
+        history, namespace = world.story.history, world.draw.choice(NAMESPACES)
+        one = world.draw.choice([name for name in world.objects if history.get(key_of(name), world.start)])
+        requests = {
+            f"--object {key_name(key_of(one))}": [one],
+            f"--namespace {namespace}": [name for name in world.objects if f"/{namespace}/" in name],
+            "--prefix /registry/": list(world.objects),
+        }
+        for request, names in requests.items():
+            command = f"{request} --at {world.start}" + world.draw.choice(("", " --replace", " --replace"))
+            requested = [write for name in names if (write := history.get(key_of(name), world.start))]
+            try:
+                try:
+                    plan = world.plan(command)
+                except Refused as refused:
+                    plan = world.plan(options_in(refused.hint))
+                met.update(world.judge_rescue(plan, command, requested))
+            except (AssertionError, Refused) as error:
+                error.add_note(f"seed {seed}")
+                raise
+    cases = ("all equal", "differs", "made again, replaced", "made again, equal", "kept, replaced", "new owner")
+    assert all(met[case] >= 5 for case in cases), met

@@ -42,11 +42,14 @@ def history(
     namespace: _Namespace = None,
     prefix: _Prefix = None,
     since: Annotated[
-        str | None, typer.Option("--since", metavar="REVISION|TIME", help=_("Leave out earlier deletions."))
+        str | None,
+        typer.Option(
+            "--since", metavar="REVISION|TIME", help=_("Leave out earlier deletions, and also list overwrites.")
+        ),
     ] = None,
     named: _Object = None,
 ) -> None:
-    """Show the moments that can be reached, and the latest deletions (read only).
+    """Show the moments that can be reached, and the latest deletions (changes no key).
 
     With --object, list that object's versions instead, without their values.
     """
@@ -65,26 +68,43 @@ def history(
             if names:
                 _show_versions(fleet.cluster, opened, names, first)
             else:
-                _show_deletions(fleet.cluster, opened, _listed(namespace), os.fsencode(prefix or ""), first)
+                _show_deletions(
+                    fleet.cluster,
+                    opened,
+                    _listed(namespace),
+                    os.fsencode(prefix or ""),
+                    None if start is None else first,
+                )
 
 
-def _show_deletions(cluster: str, opened: OpenHistory, namespaces: list[str], prefix: bytes, first: int) -> None:
+def _show_deletions(cluster: str, opened: OpenHistory, namespaces: list[str], prefix: bytes, since: int | None) -> None:
+    from fleetrecover.cluster._changes import overwrites_in
     from fleetrecover.cluster.deletions import Scope, deletions_in
     from fleetrecover.cluster.objects import namespace_of
     from fleetrecover.diagnosis.terminating import terminating
     from fleetrecover.report.history import history_document, print_history
 
-    scope = Scope(tuple(filter(None, namespaces)), prefix, first)
+    scope = Scope(tuple(filter(None, namespaces)), prefix, since or 0)
+    overwrites = None if since is None else overwrites_in(opened.keys, scope)
     found = deletions_in(opened.keys, opened.clock, scope)
     begun = [each for each in terminating(opened.keys) if each.key.startswith(prefix)]
     if scope.namespaces:  # their volumes are in no namespace
         begun = [each for each in begun if namespace_of(each.key) in ("", *namespaces)]
-    if opened.failure and not (found or begun) and first < opened.keys.first:
+    if opened.failure and not (found or begun or overwrites) and scope.since < opened.keys.first:
         raise opened.refusal(_("the earlier history cannot be read, and may have deletions"), _SNAPSHOTS)
     if settings.json:
-        print_json(history_document(cluster, opened, found, begun, scope=scope))
+        print_json(history_document(cluster, opened, found, begun, scope=scope, overwrites=overwrites))
     else:
-        print_history(settings.out, cluster, opened, found, whole=settings.verbose, begun=begun, scope=scope)
+        print_history(
+            settings.out,
+            cluster,
+            opened,
+            found,
+            whole=settings.verbose,
+            begun=begun,
+            scope=scope,
+            overwrites=overwrites,
+        )
 
 
 def _show_versions(cluster: str, opened: OpenHistory, names: list[ObjectName], first: int) -> None:

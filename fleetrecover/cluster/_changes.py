@@ -1,0 +1,110 @@
+"""The overwrites in a history: updates that changed an object's content, and not only its status."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from itertools import pairwise
+
+from fleetrecover.cluster import _content, helm, objects
+from fleetrecover.cluster.deletions import Scope, deletion_began
+from fleetrecover.cluster.losses import REGISTRY, Effect, classify
+from fleetrecover.cluster.objects import CONFIG_MAPS, NAMESPACES, SECRETS
+from fleetrecover.cluster.removals import _ROUTINE_KINDS
+from fleetrecover.etcd.clock import RevisionClock
+from fleetrecover.etcd.history import KeyHistory, KeyWrite
+
+_SHORTLY_SECONDS, _SHORTLY_REVISIONS = 900.0, 1000
+"""A change this close before a deletion may be part of the accident. Revisions count where there is no clock."""
+
+
+@dataclass(frozen=True)
+class Overwrite:
+    """The `count` changes of an object's `parts`, the first after revision `before` and the last at revision `last`."""
+
+    key: bytes
+    before: int
+    last: int
+    count: int
+    parts: tuple[str, ...]
+
+
+@dataclass(frozen=True)
+class _Update:
+    earlier: KeyWrite
+    write: KeyWrite
+    parts: tuple[str, ...]
+
+
+def overwrites_in(history: KeyHistory, scope: Scope) -> list[Overwrite]:
+    """Return the objects whose content changed within a scope, newest first. Other keys need a prefix that has them."""
+    written = history.writes(scope.prefix or REGISTRY.encode(), max(scope.since, history.first + 1))
+    found = []
+    for key in {each.key for each in written if each.version > 1 and not each.lease}:
+        if not scope.has(key) or classify(key, Effect.REVERTED) is None:  # the latter is a heartbeat
+            continue
+        if updates := list(_updates(history, key, scope.since, history.last)):
+            parts = dict.fromkeys(part for each in reversed(updates) for part in each.parts)
+            first, last = updates[-1].write.revision, updates[0].write.revision
+            found.append(Overwrite(key, first - 1, last, len(updates), tuple(parts)))
+    return sorted(found, key=lambda each: (-each.before, each.key))
+
+
+def _updates(history: KeyHistory, key: bytes, first: int, last: int) -> Iterator[_Update]:
+    """Yield the changes of content between two revisions, newest first, without those of controllers and of Helm."""
+    kind = objects.kind_of(key)
+    if kind in _ROUTINE_KINDS or helm.is_record(key):
+        return
+    for write, earlier in pairwise(history.versions(key, last)):
+        if write.revision < first or write.revision <= history.first:
+            return
+        if write.deleted or earlier.deleted:
+            continue
+        then, now = history.value(earlier), history.value(write)
+        meta = objects.metadata_or_empty(now)
+        if meta.terminating or meta.controller or objects.is_derived(key, then) or objects.is_derived(key, now):
+            continue
+        if parts := _content.changed_parts(kind, then, now):
+            yield _Update(earlier, write, parts)
+
+
+def changed_before_deletion(
+    history: KeyHistory, clock: RevisionClock, versions: Iterable[KeyWrite]
+) -> dict[int, list[Overwrite]]:
+    """Return the versions whose content was set shortly before their deletion, by a revision that has the content before."""
+    late = [found for write in versions if (found := _late_update(history, clock, write))]
+    groups: dict[int, list[Overwrite]] = {}
+    for update in sorted(late, key=lambda each: each.write.revision):
+        key, revision = update.write.key, update.write.revision
+        at = next(reversed(groups), None)
+        if at is None or not _had_content(history, at, update.earlier):
+            at = revision - 1
+        groups.setdefault(at, []).append(Overwrite(key, revision - 1, revision, 1, update.parts))
+    return groups
+
+
+def _late_update(history: KeyHistory, clock: RevisionClock, write: KeyWrite) -> _Update | None:
+    key, kind = write.key, objects.kind_of(write.key)
+    end = history.next_deletion(write) if write.version > 1 else None
+    if end is None or not kind or key.startswith(NAMESPACES):  # `--object` would mean all that is in a namespace
+        return None
+    if _content.is_opaque(kind, history.value(write)) and not key.startswith((SECRETS, CONFIG_MAPS)):
+        return None  # most of its updates are those of its status
+    began = deletion_began(history, end)
+    for update in _updates(history, key, write.created, write.revision):
+        changed, deleted = clock.time_of(update.write.revision), clock.time_of(began)
+        if changed is None or deleted is None:
+            is_late = began - update.write.revision <= _SHORTLY_REVISIONS
+        else:
+            is_late = deleted - changed <= _SHORTLY_SECONDS
+        if not is_late:
+            return None
+        if not _content.is_only_scaled(kind, history.value(update.earlier), history.value(update.write)):
+            return update
+    return None
+
+
+def _had_content(history: KeyHistory, revision: int, version: KeyWrite) -> bool:
+    """Return whether an object already had the content of this version at a revision."""
+    then = history.value_at(version.key, revision)
+    return bool(then) and not _content.changed_parts(objects.kind_of(version.key), then, history.value(version))
