@@ -16,6 +16,7 @@ from hypothesis import settings
 
 from fleetrecover.lab import gobuild
 from fleetrecover.language import speak
+from fleetrecover.util import _secrets
 
 pytest_plugins = ["tests.machine"]
 
@@ -37,6 +38,13 @@ def _english() -> Iterator[None]:
     """Whatever language a test has spoken, the next one speaks English."""
     yield
     speak("en")
+
+
+@pytest.fixture(autouse=True)
+def _no_known_passwords() -> Iterator[None]:
+    """One test's passwords, such as "wrong", are not masked in the files of the next."""
+    yield
+    _secrets.forget()
 
 
 @pytest.fixture(autouse=True)

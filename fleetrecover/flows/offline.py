@@ -36,6 +36,7 @@ from fleetrecover.snapshots.catalogue import Catalogue
 from fleetrecover.steps import AddMember, StartNew
 from fleetrecover.survey.reader import ReadCache
 from fleetrecover.survey.verify import take_hashes
+from fleetrecover.util._secrets import without_secrets
 from fleetrecover.util.codec import decode, encode
 from fleetrecover.util.documents import parse_json
 from fleetrecover.util.files import read_bytes
@@ -106,7 +107,7 @@ def catalogue_of(saved: SavedSurvey) -> Catalogue:
 
 def text_of(saved: SavedSurvey, *, redacted: bool = False) -> str:
     """Return the file's text, with possible secrets in container definitions masked."""
-    body = encode(replace(hidden(saved), version=SCHEMA))  # a default is left out
+    body = without_secrets(encode(replace(hidden(saved), version=SCHEMA)))  # a default is left out
     head = {"schema": saved.version, "kind": KIND, "tool": f"fleetrecover {__version__}", "redacted": redacted}
     return dumps({**head, "digest": digest(body), "saved": body}) + "\n"
 

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from rich.console import Console
 
-from fleetrecover.cluster.bumps import without_bumps
+from fleetrecover.cluster.bumps import _revisions_since
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import without_host
@@ -140,10 +140,11 @@ def downtime(survey: Survey, plan: Plan | RestorePlan | UndoPlan) -> str:
 def restore_word(survey: Survey, plan: RestorePlan) -> tuple[tuple[str, str], ...]:
     """Return a restore's summary: what is restored, the data loss and the downtime."""
     chosen = plan.chosen
-    known = [node.status.revision for node in survey.nodes if node.status is not None]
-    known += [node.db.revision for node in survey.nodes if node.db is not None]
+    known = [(node.status.revision, node.status.commit) for node in survey.nodes if node.status is not None]
+    known += [(node.db.revision, node.db.consistent_index) for node in survey.nodes if node.db is not None]
+    revision, index = max(known, default=(0, 0))
     # In a resumed restore, some nodes may already have the restored data, so their revisions prove nothing.
-    behind = 0 if plan.resumed else without_bumps(max(known, default=0) - chosen.revision)
+    behind = 0 if plan.resumed else _revisions_since(chosen.revision, revision, index - chosen.index)
     lost = _("all writes after revision {revision}", revision=chosen.revision)
     return (
         (

@@ -27,6 +27,7 @@ from fleetrecover.facts import (
 from fleetrecover.language import _
 from fleetrecover.model import Fleet
 from fleetrecover.runtime import Listed, runtime_of, starters, wanted_name
+from fleetrecover.runtime.portable import _passwords
 from fleetrecover.survey.data_files import files_to_assess, first_data_probes, read_data
 from fleetrecover.survey.prerequisites import (
     certificate_files,
@@ -44,6 +45,7 @@ from fleetrecover.survey.status import (
     status_probe,
     with_status,
 )
+from fleetrecover.util._secrets import remember
 
 
 def read_instances(fleet: Fleet, reader: NodeReader, memory: ReadCache, *, logs: bool) -> NodeFacts:
@@ -63,6 +65,8 @@ def read_instances(fleet: Fleet, reader: NodeReader, memory: ReadCache, *, logs:
     found, listing_problem = reader.attempt(listing, results[2])
     listed = found or Listed(())
     containers, odd = reader.tried("containers", lambda: rt.instances(listed, lambda probe: memory.read(reader, probe)))
+    for container in containers or ():
+        remember(*(_passwords(container.spec) if container.spec is not None else ()))
     if found is None or containers is None:
         # Its containers are unknown and so cannot be stopped: mark the node as inaccessible.
         engine, engine_problem = None, engine_problem or listing_problem or odd
