@@ -191,7 +191,7 @@ def _refuse_blind(plan: u.UndoPlan, accepted: AcceptedLoss) -> None:
                 run=plan.run,
             ),
             hint=_(
-                "{instead}; to accept the loss: fleetrecover undo {run} --accept-loss unknown",
+                "{instead}; to accept the loss: `fleetrecover undo {run} --accept-loss unknown`",
                 instead=plan.instead,
                 run=plan.run,
             ),
@@ -217,7 +217,7 @@ def _refuse_blind(plan: u.UndoPlan, accepted: AcceptedLoss) -> None:
                 if plan.away
                 else ""
             )
-            + _("to accept any loss: fleetrecover undo {run} --accept-loss unknown", run=plan.run),
+            + _("to accept any loss: `fleetrecover undo {run} --accept-loss unknown`", run=plan.run),
         )
 
 

@@ -46,8 +46,8 @@ def check_all_kept(survey: Survey, runs: Sequence[str], accepted: AcceptedLoss) 
     raise Refused(
         _("run {run}: {error}", run=run, error=error.message),
         hint=_(
-            "`fleetrecover clean RUN` shows the loss of each of these runs: {runs}. To accept them all: fleetrecover clean "
-            "--finished --accept-loss {loss}",
+            "`fleetrecover clean RUN` shows the loss of each of these runs: {runs}. To accept them all: `fleetrecover clean "
+            "--finished --accept-loss {loss}`",
             runs=", ".join(refusals),
             loss=needed.argument,
         ),
@@ -96,8 +96,8 @@ def check_kept(survey: Survey, run: str, accepted: AcceptedLoss) -> None:
                 unknown=joined("; ", found.unknown),
             ),
             hint=_(
-                "`fleetrecover inspect` reads a copy of a backup; to accept any loss: fleetrecover clean {run} "
-                "--accept-loss {loss}",
+                "`fleetrecover inspect` reads a copy of a backup; to accept any loss: `fleetrecover clean {run} "
+                "--accept-loss {loss}`",
                 run=run,
                 loss=AcceptedLoss(found.count, unknown=True).argument,
             ),

@@ -333,7 +333,7 @@ def test_cleaning_several_runs_is_refused_beforehand_with_a_value_that_covers_th
     survey = with_node(survey, "n1", keeps=(first, replace(first, run="r9", kept=(original(61), blind))))
     with pytest.raises(Refused, match=r"run r9: .* 31 revisions ahead") as told:
         check_all_kept(survey, (RUN, "r9"), AcceptedLoss(15))
-    assert (told.value.hint or "").endswith("fleetrecover clean --finished --accept-loss 31,unknown")
+    assert (told.value.hint or "").endswith("fleetrecover clean --finished --accept-loss 31,unknown`")
     check_all_kept(survey, (RUN, "r9"), AcceptedLoss(31, unknown=True))
 
 
