@@ -86,7 +86,7 @@ _FIXED: Mapping[str, Mapping[str, tuple[int, ...]]] = {
         "spec.selector": (SPEC, 2),
         "spec.volumeClaimTemplates": (SPEC, 4),
         "spec.serviceName": (SPEC, 5),
-        "spec.podManagementPolicy": (SPEC, 6),
+        "pod management policy": (SPEC, 6),
     },
     "jobs": {"spec.completions": (SPEC, 2), "spec.selector": (SPEC, 4), "spec.template": (SPEC, 6)},
     "pods": {"spec": (SPEC,)},
