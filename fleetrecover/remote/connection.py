@@ -49,6 +49,7 @@ logging.getLogger(WIRE_LOG).addHandler(logging.NullHandler())
 _AT_ONCE = 3
 """The most connections per host. More than one keeps a slow batch from blocking others."""
 _RECEIVE = 1 << 20
+_GREETING = 256
 _AHEAD = 1 << 16
 _NEVER = 1 << 62
 _GLOBAL_REQUEST = b"\x50"  # RFC 4254, 4
@@ -621,6 +622,8 @@ class _Link:
             reached(self.target.label, Reach.SERVER)
         elif isinstance(error, ConnectionRefusedError):
             reached(self.target.label, Reach.PORT)
+        if self._server is not None and (barred := failures._turned_away(self.target, self._server.sock.greeting)):
+            return barred
         late = elapsed >= (self.target.login_timeout if has_spoken else self._timeout) - limits.GLANCE
         if late and has_spoken:
             return failures.slow_login(self.target)
@@ -701,6 +704,7 @@ class _Heard:
         self._sock = sock
         self._ahead = io.BytesIO()
         self.has_spoken = False
+        self.greeting = ""  # the start of what the server has sent
         self.last = time.monotonic()
 
     def recv(self, size: int) -> bytes:
@@ -709,6 +713,8 @@ class _Heard:
         if not data:
             self._ahead = io.BytesIO(self._sock.recv(max(size, _AHEAD)))
             data = self._ahead.read(size)
+        if data and not self.has_spoken:
+            self.greeting = self._ahead.getvalue()[:_GREETING].decode("ascii", "replace")
         if data:
             self.has_spoken = True
             self.last = time.monotonic()

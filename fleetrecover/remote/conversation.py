@@ -375,7 +375,8 @@ def sudo_failed(host: str, user: str, said: str) -> SudoFailed:
         user=user or _("the login user"),
         details=said or _("no error output"),
     )
-    if re.search(r"\blocked|incorrect password", said):  # PAM refuses a locked account without asking
+    # PAM refuses a locked account without asking, and sudo-rs reports only the number of attempts.
+    if re.search(r"\blocked|incorrect (password|authentication)", said):
         return SudoFailed(host, reason, hint=failures.maybe_locked(user))
     hint = _(
         "allow it as root on the node with `visudo -f /etc/sudoers.d/fleetrecover`: `{user} ALL=(root) ALL` "

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import os
 import re
 import shlex
 import socket
@@ -43,6 +44,7 @@ _WITHHELD = _("the password was not tried, because it was refused elsewhere and 
 _EXPIRED = re.compile(
     r"password (has |is )?expired|password change required|required to change your password", re.IGNORECASE
 )
+_NOT_NOW = "Not allowed at this time"
 _QUOTED = 300
 """Characters from the end of a banner. PAM's reason follows any legal notice."""
 
@@ -135,6 +137,20 @@ def slow_login(target: Target) -> Unreachable:
     """Return the error for a server that has answered, and then does not finish the login in time."""
     reason = _("{address} answered, but the login timed out", address=target.address)
     return Unreachable(target.label, reason, hint=after_timeout(target))
+
+
+def _turned_away(target: Target, greeting: str) -> Unreachable | None:
+    """Return the error for an sshd that refuses this address for now, as OpenSSH 9.8 and later do; else None."""
+    if _NOT_NOW not in greeting:
+        return None
+    return Unreachable(
+        target.label,
+        _('{address} turns this address away for now. It says: "{banner}"', address=target.address, banner=_NOT_NOW),
+        hint=_(
+            "sshd does that after failed logins (PerSourcePenalties, by default for up to 10 minutes), and when it has "
+            "too many new connections (MaxStartups). Wait, then run the same command again"
+        ),
+    )
 
 
 def with_banner(error: RemoteError, banner: str) -> RemoteError:
@@ -558,15 +574,18 @@ def _has_passphrase(path: Path) -> bool:
 
 def unreadable_key(target: Target, path: Path, why: str) -> LoginFailed:
     """Return the error for an unusable private key."""
+    if os.path.lexists(path):
+        other_way = _(
+            "Give a key's passphrase on a terminal or in ${variable}, or run `ssh-add {commands}`",
+            variable=SecretKind.PASSPHRASE.value,
+            commands=_typed(str(path)),
+        )
+    else:
+        other_way = _("For a password login, use a terminal or set ${variable}", variable=target.account.kind.value)
     return LoginFailed(
         target.label,
         _("the private key {path} cannot be used: {reason}", path=path, reason=why),
-        hint=_(
-            "check key under [ssh] in hosts.toml. Give a key's passphrase on a terminal or in ${variable}, or run "
-            "`ssh-add {commands}`",
-            variable=SecretKind.PASSPHRASE.value,
-            commands=_typed(str(path)),
-        ),
+        hint=_("check key in hosts.toml, under this host or under [ssh]. {other_way}", other_way=other_way),
     )
 
 

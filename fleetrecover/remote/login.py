@@ -72,12 +72,12 @@ class Keys:
         self._loaded: dict[Path, paramiko.PKey | str] = {}
         self._agents: dict[str, list[paramiko.PKey]] = {}
 
-    def offers(self, target: Target) -> Iterator[OfferedKey]:
-        """Yield the keys for a target, in order. LoginFailed for a key of the inventory that cannot be used."""
+    def offers(self, target: Target, *, required: bool = True) -> Iterator[OfferedKey]:
+        """Yield the keys for a target, in order. LoginFailed if a key of the inventory is `required` and cannot be used."""
         identities = [self._identity(path) for path in target.keys]
         agent = self._agent(target.agent) if target.agent else []
         held = {key.asbytes(): key for key in agent}
-        if target.must_load:
+        if target.must_load and required:
             for identity in identities:
                 if isinstance(identity.private, str) and identity.private is not _LOCKED and identity.blob not in held:
                     raise failures.unreadable_key(target, identity.path, identity.private)
@@ -323,7 +323,9 @@ class Login:
         """Yield the keys that are ready, then those that the server would take and that a passphrase unlocks."""
         target, keys = self._target, self._keys
         locked = keys._locked(target)
-        yield from keys.offers(target)
+        # `init` copies a key's path from cluster.yml, which may have been written on another workstation.
+        is_elsewhere = target.must_load and not any(os.path.lexists(path) for path in target.keys)
+        yield from keys.offers(target, required=not (is_elsewhere and self._dialogue.can_answer(target.account)))
         for identity in locked:
             if self._dialogue.can_answer(Account(SecretKind.PASSPHRASE, str(identity.path))):
                 # A certificate may be accepted where its plain key is not.

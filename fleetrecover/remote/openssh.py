@@ -484,7 +484,9 @@ class _Master:
                 raise failures.no_password(self.target, self._credentials, expired=dialogue.password_expired)
             if process.poll() is not None:
                 self._end()
-                raise self._explain(openssh_errors.without_debug(_end_of(stderr_file)), dialogue)
+                log = _end_of(stderr_file)
+                barred = failures._turned_away(self.target, openssh_errors._greeting_of(log))
+                raise barred or self._explain(openssh_errors.without_debug(log), dialogue)
             if dialogue.elapsed > self._timeout + self.target.login_timeout:
                 self._end()
                 if openssh_errors.reach_of(_end_of(stderr_file)) is Reach.SERVER:

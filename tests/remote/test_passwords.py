@@ -3,10 +3,14 @@
 import io
 import os
 import re
+import socket
+import socketserver
 import subprocess
+import threading
 import time
 from contextlib import contextmanager
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
@@ -15,6 +19,7 @@ from fleetrecover.model import Command, Fleet, Host, SshSettings
 from fleetrecover.remote import READ_POLICY, SshTransport, fan_out
 from fleetrecover.remote.bulk import SMALL
 from fleetrecover.remote.config.settings import TargetResolver
+from fleetrecover.remote.conversation import sudo_failed
 from fleetrecover.remote.credentials import Credentials
 from fleetrecover.remote.openssh import OpenSshTransport
 from fleetrecover.remote.reach import NotReady
@@ -134,6 +139,39 @@ def test_without_a_terminal_the_error_names_the_ways_to_give_a_password(connect,
     assert "may take a password, but none was given" in error.message
     assert all(way in error.hint for way in ("terminal", "$FLEETRECOVER_SSH_PASSWORD", "ssh-copy-id"))
     assert failures(server) == 0
+
+
+def test_a_key_that_is_not_on_this_workstation_gives_way_to_the_password(connect, make_sshd, tmp_path):
+    server = make_sshd(*METHODS["password"], password=RIGHT)
+    with connect([server], Operator(RIGHT), key=tmp_path / "elsewhere") as (hosts, transport):
+        assert users(hosts, transport) == [PASSWORD_USER]
+    with connect([server], key=tmp_path / "elsewhere") as (hosts, transport):
+        [error] = users(hosts, transport)
+    assert "$FLEETRECOVER_SSH_PASSWORD" in error.hint
+    assert failures(server) == 0
+
+
+def test_a_server_that_turns_the_address_away_is_quoted(connect):
+    """OpenSSH 9.8 and later send this line in place of their version, and hang up."""
+
+    class Barring(socketserver.BaseRequestHandler):
+        def handle(self):
+            self.request.sendall(b"Not allowed at this time\r\n")
+            self.request.shutdown(socket.SHUT_WR)
+            self.request.recv(4096)
+
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Barring) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        with connect([SimpleNamespace(port=server.server_address[1])], known=[]) as (hosts, transport):
+            [error] = users(hosts, transport)
+        server.shutdown()
+    assert '"Not allowed at this time"' in error.message
+    assert "PerSourcePenalties" in error.hint and "Wait" in error.hint
+
+
+def test_the_refusal_of_sudo_rs_names_a_locked_account_and_not_sudoers():
+    error = sudo_failed("etcd1", "pat", "sudo-rs: maximum 3 incorrect authentication attempts")
+    assert "may be locked" in error.hint and "sudoers" not in error.hint
 
 
 def test_an_empty_answer_skips_all_hosts_and_sends_nothing(connect, make_sshd):
