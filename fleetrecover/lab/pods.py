@@ -358,6 +358,7 @@ class StaticPod:
         """As `crictl exec` would run it."""
         files = zip(("CACERT", "CERT", "KEY"), ("ca.crt", "server.crt", "server.key"), strict=True)
         given = [
+            ("ETCDCTL_API", "3"),
             ("ETCDCTL_ENDPOINTS", "https://127.0.0.1:2379"),
             *((f"ETCDCTL_{k}", f"{PKI}/{file}") for k, file in files),
         ]

@@ -57,6 +57,8 @@ class Life:
         break_cluster(self.site)
         if self.row.outage == rows.MACHINES_OFF:
             self.recovered = self.type(f"recover --dead {','.join(self.site.lost)}", 10)
+        elif self.row.outage == rows.CONTAINERS_REMOVED and self.row.runtime != rows.RKE:
+            self.recovered = self.recover_without_definitions()
         else:
             self.recovered = self.type("recover", 0)
         if self.row.outage != rows.CONTAINERS_REMOVED:
@@ -64,6 +66,18 @@ class Life:
         members = self.witness.members()
         assert list(members) == (self.site.kept if self.row.outage == rows.MACHINES_OFF else self.site.hosts)
         assert all(keys >= on_every_disk for keys in members.values())
+
+    def recover_without_definitions(self) -> Ran:
+        """`recover` creates a survivor's container, but leaves its unit or manifest to the operator."""
+        ran = self.type("recover", 0, 20)
+        if ran.code == 0:  # of two members, the one that was left can have every entry
+            return ran
+        [line] = commands_in(ran.err)
+        host = line.split()[-1]
+        self.lab.shell(host, self.type(line, 0).out)
+        if self.row.runtime == rows.POD:  # the kubelet starts it at once
+            self.witness.wait_for_members(host)
+        return self.type("recover", 0)
 
     def back_to_full_size(self) -> None:
         """Follow the steps of the last screen. A host that returns with writes of its own needs a choice first."""
