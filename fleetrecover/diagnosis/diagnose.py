@@ -13,10 +13,10 @@ from collections.abc import Iterator
 from dataclasses import replace
 from shlex import quote
 
-from fleetrecover.cluster.declared_dead import resolved
+from fleetrecover.cluster.declared_dead import resolved, ssh_responds
 from fleetrecover.cluster.distributions import foreign_bootstrap
 from fleetrecover.cluster.histories import by_cluster, can_give_up, discarded_for_survivor, without_data_of
-from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.cluster.options import AUTO, RecoverOptions, Remedy
 from fleetrecover.cluster.replica import Replica, rebootstrapped
 from fleetrecover.cluster.run_data import adopted
 from fleetrecover.cluster.runs import can_undo, find_open_run
@@ -30,12 +30,14 @@ from fleetrecover.diagnosis.rules.histories import same_machine, two_clusters
 from fleetrecover.diagnosis.rules.instances import ambiguous_instance_findings, auto_remove, forbidden, node_findings
 from fleetrecover.diagnosis.rules.members import authentication
 from fleetrecover.diagnosis.rules.rancher_container import damaged_rancher_finding
+from fleetrecover.diagnosis.rules.reachability import UNACCOUNTED
 from fleetrecover.diagnosis.rules.runs import RunNamed, interrupted_undo_finding, restore_open
 from fleetrecover.diagnosis.rules.versions import version_barriers
-from fleetrecover.diagnosis.suggestions import suggest, with_dead
+from fleetrecover.diagnosis.suggestions import RECOVER, Rerun, recover_from, suggest, with_dead
 from fleetrecover.etcd.log import compare_logs
 from fleetrecover.facts import RESEED, Survey
 from fleetrecover.language import N_, _
+from fleetrecover.language.message import map_fields
 from fleetrecover.survivor.choice import ProofKind
 
 
@@ -56,10 +58,9 @@ def diagnose(survey: Survey, wish: RecoverOptions) -> Diagnosis:
         found = _giving_up(survey, rebuilt_for_clients(survey, wish, found), given_up)
     if wish.survivor is None:
         found = _mounting_first(survey, found)
-    # Every suggested command repeats `--dead`, so that the operator is not asked for it again.
-    dead = _dead_arguments(wish)
-    findings = tuple(_declaring(each, dead) for each in found.findings)
-    cause = _declaring(found.cause, dead) if found.cause is not None else None
+        found = _with_silent_voters(survey, wish, found)
+    findings = tuple(_as_typed(each, wish) for each in found.findings)
+    cause = _as_typed(found.cause, wish) if found.cause is not None else None
     return replace(found, findings=findings, cause=cause, options=_options(wish))
 
 
@@ -156,8 +157,67 @@ def _options(options: RecoverOptions) -> str:
     return dead + salvage + survivor + bump
 
 
-def _declaring(finding: Finding, dead: tuple[str, ...]) -> Finding:
-    return replace(finding, advice=with_dead(finding.advice, dead)) if dead else finding
+def _as_typed(finding: Finding, options: RecoverOptions) -> Finding:
+    """Repeat the operator's options in each suggested command, so that none is asked for a second time."""
+    typed = _other_arguments(options)
+
+    def complete(command: object) -> object:
+        if not isinstance(command, Rerun) or command.arguments[0] != "recover":
+            return command
+        # A plain `recover` may be the advice against that survivor. One that declares hosts dead is the same attempt.
+        if options.survivor and command.dead and command.arguments == RECOVER.arguments:
+            command = replace(command, arguments=recover_from(options.survivor).arguments)
+        return replace(command, typed=typed) if len(command.arguments) == 1 or _survivor_in(command) else command
+
+    advice = map_fields(finding.advice, complete) if typed or options.survivor else finding.advice
+    return replace(finding, advice=with_dead(advice, _dead_arguments(options)))
+
+
+def _other_arguments(options: RecoverOptions) -> tuple[str, ...]:
+    """Return the arguments of `recover` that were given, without `--dead` and `--survivor`."""
+    values = {
+        "--method": options.method if options.method != AUTO else "",
+        "--work-dir": options.work_dir,
+        "--base": options.base,
+        "--like": options.like,
+        "--image": options.image,
+        "--bump-revision": options.bump,
+    }
+    flags = {
+        "--writable-first": options.writable_first,
+        "--keep-revision": options.keep_revision,
+        "--accept-damage": options.accept_damage,
+    }
+    words = [word for option, value in values.items() if value for word in (option, str(value))]
+    return (*words, *(flag for flag, given in flags.items() if given))
+
+
+def _survivor_in(command: Rerun) -> str | None:
+    return command.arguments[2] if command.arguments[:2] == ("recover", "--survivor") else None
+
+
+def _with_silent_voters(survey: Survey, options: RecoverOptions, found: Diagnosis) -> Diagnosis:
+    """Add `--dead` to each choice of a side that silent voters would block next, and say when that is right."""
+    conflict = found.cause
+    silent = tuple(node.name for node in survey.nodes if not ssh_responds(node) and node.name not in options.dead)
+    if conflict is None or not conflict.sides or not silent:
+        return found
+    dead = (*_dead_arguments(options), *silent)
+
+    def complete(command: object) -> object:
+        if not isinstance(command, Rerun) or (survivor := _survivor_in(command)) is None:
+            return command
+        then = diagnose(survey, replace(options, survivor=survivor)).cause
+        return replace(command, dead=dead) if then is not None and then.code == UNACCOUNTED.code else command
+
+    choose = map_fields(conflict.advice, complete)
+    if choose == conflict.advice:
+        return found
+    advice = suggest(
+        "make {hosts} reachable; or, if gone for good and powered off, {choose}", hosts=", ".join(silent), choose=choose
+    )
+    cause = replace(conflict, advice=advice)
+    return replace(found, cause=cause, findings=tuple(cause if each == conflict else each for each in found.findings))
 
 
 def _judge(survey: Survey, options: RecoverOptions) -> Diagnosis:

@@ -82,10 +82,12 @@ class Rerun:
 
     arguments: tuple[str, ...]
     dead: tuple[str, ...] = ()
+    typed: tuple[str, ...] = field(default=(), kw_only=True)  # other options that the operator has given
 
     def __str__(self) -> str:
         """Return the command line."""
-        return join(("fleetrecover", *self.arguments, *(word for name in self.dead for word in ("--dead", name))))
+        dead = (word for name in self.dead for word in ("--dead", name))
+        return join(("fleetrecover", *self.arguments, *dead, *self.typed))
 
 
 RECOVER = Rerun(("recover",))

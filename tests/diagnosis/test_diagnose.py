@@ -296,7 +296,7 @@ class TestSameMachine:
         assert found.cause is not None
         assert "both hold the data of member 1" in found.why
         assert "ahead: etcd2" in found.why
-        assert "to recover from etcd1: `fleetrecover recover --survivor etcd1`" in found.cause.advice
+        assert "to recover from etcd1: `fleetrecover recover --survivor etcd1 --dead etcd3`" in found.cause.advice
 
     @pytest.mark.parametrize(("peers", "given_up"), [(3, ("etcd1", "etcd2")), (0, ())])
     def test_copies_that_each_lead_a_cluster_are_given_up_only_if_configured_as_peers(self, peers, given_up) -> None:

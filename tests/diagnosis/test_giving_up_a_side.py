@@ -13,6 +13,7 @@ from fleetrecover.facts import NodeFacts
 from fleetrecover.planning.agreement import check_caught_up
 from fleetrecover.report.data_loss import data_loss
 from fleetrecover.survivor.choice import ProofKind
+from tests.diagnosis.builders import unreachable_node
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, database, members, node, status, survey
 
@@ -76,3 +77,12 @@ def test_a_survivor_that_missed_the_last_commits_of_its_side_stops_the_run() -> 
     with pytest.raises(StoppedPartWay) as raised:
         check_caught_up(seen, "etcd1", ())
     assert raised.value.hint == "`fleetrecover recover --survivor etcd3`"
+
+
+def test_the_choice_of_a_side_has_the_dead_option_that_it_will_need_and_repeats_what_was_typed() -> None:
+    other = node(3, log(3, [(2, 20)], cluster=9), db=database(10), containers=DOWN)
+    seen = survey(stopped(), unreachable_node(2), other)
+    options = RecoverOptions(survivor="etcd1", keep_revision=True)
+    whole = "`fleetrecover recover --survivor etcd1 --dead etcd2 --keep-revision`"
+    assert whole in diagnose(seen, options).cause.advice
+    assert diagnose(seen, replace(options, dead=frozenset({"etcd2"}))).remedy is Remedy.RESET
