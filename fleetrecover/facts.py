@@ -721,7 +721,9 @@ class NodeFacts:
     missing_paths: tuple[str, ...] = field(default=(), kw_only=True)  # named by its etcd, or by the one it would get
     supplied_files: tuple[str, ...] = field(default=(), kw_only=True)  # missing, but judged as if they were installed
     donor: str = field(default="", kw_only=True)  # the host that has the `supplied_files`; empty if `--like` has them
-    stored_state: str = field(default="", kw_only=True)  # HOST:KEY of RKE's state in etcd, if that has the `supplied_files`
+    stored_state: str = field(
+        default="", kw_only=True
+    )  # HOST:KEY of RKE's state in etcd, if that has the `supplied_files`
     stored_state_problem: str = field(default="", kw_only=True)  # why that state, which was looked for, supplies none
     lacks_image: bool = field(default=False, kw_only=True)  # read only for a static pod, and for a future service
     missing_user: str = field(default="", kw_only=True)  # its service runs as this user, whom the host does not know

@@ -40,6 +40,8 @@ CONNECT = 10.0
 """Connecting and logging in, without the time for typing. `connect_timeout` or ssh's `ConnectTimeout` replaces it."""
 SESSION = 120.0
 """From an accepted login to a running shell. PAM and sudo may wait for logind, DNS or LDAP."""
+LEAST_SILENCE = 5
+"""The least wait for a host that may then be declared dead, whatever ssh's `ConnectTimeout` is."""
 SILENT_PAUSE = 1.0
 """Between the background attempts to reach a silent host. A host that fails sooner is tried by each request instead."""
 SILENT_RECHECK = 0.2

@@ -166,21 +166,24 @@ def _plain(text: str) -> bytes:
         return b""
 
 
-def ports(targets: Sequence[tuple[str, str, int]]) -> Probe[tuple[PeerPort, ...]]:
+def ports(
+    targets: Sequence[tuple[str, str, int]], *, seconds: int = limits.PORT, no_route: str = "refused"
+) -> Probe[tuple[PeerPort, ...]]:
     """Test TCP connections from the node to each (name, address, port): open, refused, silent or unknown.
 
     This uses bash's /dev/tcp, or else nc, and sends nothing. All run in parallel, because in a partition each times
-    out.
+    out, after `seconds`. `no_route` is the answer for an address that no machine on its network has.
     """
-    timed = f"timeout {limits.PORT}"
+    timed = f"timeout {seconds}"
     lines = [
         "try() {\n"
         "  if command -v bash >/dev/null && command -v timeout >/dev/null; then\n"
         f'    said=$({timed} bash -c \'exec 3<>"/dev/tcp/$0/$1"\' "$1" "$2" 2>&1)\n'
         '    case $?:$said in 0:*) echo "$3 open" ;; 124:*) echo "$3 silent" ;;\n'
-        '      *refused* | *"No route"* | *unreachable*) echo "$3 refused" ;; *) echo "$3 unknown" ;; esac\n'
+        f'      *refused* | *unreachable*) echo "$3 refused" ;; *"No route"*) echo "$3 {no_route}" ;;\n'
+        '      *) echo "$3 unknown" ;; esac\n'
         "  elif command -v nc >/dev/null; then\n"
-        f'    if nc -z -w {limits.PORT} "$1" "$2" >/dev/null 2>&1; then echo "$3 open"; else echo "$3 unknown"; fi\n'
+        f'    if nc -z -w {seconds} "$1" "$2" >/dev/null 2>&1; then echo "$3 open"; else echo "$3 unknown"; fi\n'
         '  else echo "$3 unknown"; fi\n'
         "}\n"
     ]
@@ -198,7 +201,7 @@ def ports(targets: Sequence[tuple[str, str, int]]) -> Probe[tuple[PeerPort, ...]
             if (answer := answers.get(str(number))) in ("open", "refused", "silent", "unknown")
         )
 
-    return Probe(Command("peer-ports", "".join(lines), timeout=limits.PORTS + limits.PORT), parse)
+    return Probe(Command("peer-ports", "".join(lines), timeout=limits.PORTS + seconds), parse)
 
 
 def local_addresses() -> Probe[frozenset[str]]:

@@ -45,7 +45,9 @@ class Carrier(ABC):
         self._settings = settings
         self._credentials = credentials or Credentials()
         self._report: Report = report or (lambda *__: None)
-        self._silent = SilentHosts(lambda host: self._is_silent(settings.target(host)))
+        self._silent: SilentHosts = SilentHosts(
+            lambda host: self._is_silent(settings.target(host), accepts=self._silent.only_accepts(host))
+        )
         self._sudo_refusals: dict[str, SudoFailed] = {}
         self._shells = LoginShells(
             fleet,
@@ -134,8 +136,11 @@ class Carrier(ABC):
     def _stream(self, host: Host, command: Command, **streams: Any) -> Result:
         return self._in_shell(host, lambda shell: self._transfer(host, command, shell, **streams))
 
-    def _is_silent(self, target: Target) -> bool:
-        """Return whether a server gives no answer for a whole connection attempt. Nothing is sent to it."""
+    def _is_silent(self, target: Target, *, accepts: bool = False) -> bool:
+        """Return whether a server gives no answer for a whole connection attempt. Nothing is sent to it.
+
+        If it is known that its port `accepts` connections, only data is an answer.
+        """
         if target.proxy_command is not None and self._credentials.were_needed:
             return False  # unknown: the ProxyCommand may need a password, and would fail a login without it
         try:
@@ -155,7 +160,7 @@ class Carrier(ABC):
                 )
             with closing(sock):
                 # The pipes of a command are there before it has connected.
-                if not isinstance(sock, sockets.ProxySocket) and is_alive(target, Reach.PORT):
+                if not accepts and not isinstance(sock, sockets.ProxySocket) and is_alive(target, Reach.PORT):
                     return False
                 sock.settimeout(target.connect_timeout)
                 return not sock.recv(1)

@@ -22,6 +22,15 @@ class NotReady(Unreachable):
     kind = "not-ready"
 
 
+class _NoGreeting(NotReady):
+    """Its port accepted or refused the connection, and sent nothing. A proxy on the way may have done that for a dead host.
+
+    A survey asks another node, and records the host as unreachable or not ready.
+    """
+
+    kind = "no-greeting"
+
+
 class Reach(IntEnum):
     """The stages of a connection. PORT means that it was accepted or refused, and SERVER that data came back."""
 
@@ -57,7 +66,8 @@ def attempt(target: Target, report: Report) -> Iterator[None]:
         yield
     except Unreachable as error:
         if current.reach is not None and is_alive(target, current.reach):
-            raise NotReady(error.host, error.reason, hint=error.hint) from error
+            kind = _NoGreeting if current.reach is Reach.PORT else NotReady
+            raise kind(error.host, error.reason, hint=error.hint) from error
         raise
     finally:
         _CURRENT.reset(token)

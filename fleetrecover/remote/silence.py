@@ -44,9 +44,14 @@ class SilentHosts:
             yield
         except Unreachable as error:
             # An attempt that fails at once is cheap to repeat.
-            if self._clock() - begun >= limits.SILENT_PAUSE and not isinstance(error, NotReady):
+            if self._clock() - begun >= limits.SILENT_PAUSE and error.kind != NotReady.kind:
                 self._watch(host, error)
             raise
+
+    def only_accepts(self, host: Host) -> bool:
+        """Return whether the wait for a host ended with a connection that was accepted, and had no greeting."""
+        silence = self._hosts.get(host)
+        return silence is not None and isinstance(silence.error, NotReady)
 
     def close(self) -> None:
         """Stop trying."""
@@ -63,7 +68,7 @@ class SilentHosts:
         # See test_a_host_that_came_up_during_a_background_attempt_is_reached.
         threading.Thread(target=self._try, args=(host, silence), name=f"try {host.name}", daemon=True).start()
         if not silence.ended.wait(limits.SILENT_RECHECK):
-            raise Unreachable(silence.error.host, silence.error.reason, hint=silence.error.hint)
+            raise type(silence.error)(silence.error.host, silence.error.reason, hint=silence.error.hint)
 
     def _watch(self, host: Host, error: Unreachable) -> None:
         silence = _Silence(error)

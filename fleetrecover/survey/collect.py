@@ -34,6 +34,7 @@ from fleetrecover.model import Fleet, Host, ReportingTransport, Transport
 from fleetrecover.remote import look_at
 from fleetrecover.remote.fanout import Lookout
 from fleetrecover.runtime import across_hosts, wanted_name
+from fleetrecover.survey._second_opinion import ask_a_node, with_second_opinion
 from fleetrecover.survey.addresses import with_etcd_addresses
 from fleetrecover.survey.binaries import read_binaries
 from fleetrecover.survey.causes import likely_probes, with_causes
@@ -115,14 +116,17 @@ def _take(
         return _after_election(read, transport, sleep, clock) if logs else read()
 
     survey = read_settled()
+    answers = ask_a_node(survey, transport, memory, only_doubtful=not logs)  # while the late hosts are waited for
     late = {name: _row(fleet.host(name), found, None) for name, found in lookout.await_late().items()}
-    if not late:
-        return survey
     # A member that still named a lost leader has had the time to notice.
-    if any(node.reachable for node in late.values()) or followers(survey):
-        return read_settled()
-    nodes = (replace(node, problem=late[node.name].problem) if node.name in late else node for node in survey.nodes)
-    return replace(survey, nodes=tuple(nodes))
+    if any(node.reachable for node in late.values()) or (late and followers(survey)):
+        survey = read_settled()
+    else:
+        nodes = (replace(node, problem=late[node.name].problem) if node.name in late else node for node in survey.nodes)
+        survey = replace(survey, nodes=tuple(nodes))
+    if late and not logs:
+        answers |= ask_a_node(survey, transport, memory, only_doubtful=True)
+    return with_second_opinion(survey, answers)
 
 
 def _after_election(

@@ -150,6 +150,7 @@ class ReadCache:
     checked: dict[Hashable, str] = field(default_factory=dict, kw_only=True)  # results of full database checks
     paired: dict[Hashable, tuple[Salvaged | None, tuple[str, ...]]] = field(default_factory=dict, kw_only=True)
     awaited: dict[str, Policy] = field(default_factory=dict, kw_only=True)  # hosts that a survey waits for if lost
+    silent: dict[str, dict[int, str]] = field(default_factory=dict, kw_only=True)  # ports that a node found silent
     _marks: dict[str, Bookmark] = field(default_factory=dict, kw_only=True)
     _by_the_way: dict[str, dict[Command, Result]] = field(default_factory=dict)
     _steady: dict[str, tuple[dict[Command, Result], float]] = field(default_factory=dict)

@@ -40,7 +40,8 @@ def test_a_host_that_refuses_the_connection_is_not_dead_while_it_is_in_the_inven
     lab.shell("etcd3", 'docker stop etcd; kill "$(cat /run/sshd.pid)"')
     try:
         lab.wait_healthy(["etcd1", "etcd2"])
-        assert "--dead" not in tool.run("diagnose").out
+        diagnosed = " ".join(tool.run("diagnose").out.split())
+        assert "--dead" not in diagnosed and "remove etcd3 from the inventory" in diagnosed
         refused = tool.run("recover", "--dead", "etcd3", "--yes", lab.name)
         assert refused.code == 20, refused.err
         assert "remove etcd3 from the inventory" in " ".join(refused.err.split())
@@ -70,3 +71,30 @@ def test_a_run_whose_survivor_reboots_waits_for_it_and_finishes(fleet, tmp_path)
     _, err = running.communicate(timeout=600)
     assert running.returncode == 0, err
     assert all(lab.client().verify(written, host.name).whole for host in lab.hosts)
+
+
+_BEHIND_A_PROXY = """docker update --restart=no etcd; docker kill etcd; kill $(cat /run/sshd.pid); sleep 1
+iptables -I INPUT -j DROP; iptables -I INPUT -p tcp --dport 22 -s {workstation} -j ACCEPT
+setsid -f python3 -c 'import socket, time; port = socket.create_server(("", 22)); time.sleep(900)' </dev/null >/dev/null 2>&1
+"""
+
+
+def test_an_address_that_only_a_proxy_answers_for_can_be_declared_dead(fleet):
+    lab, tool = fleet(2)
+    written = lab.client().fill("/before/", 100)
+    try:
+        lab.shell("etcd2", _BEHIND_A_PROXY.format(workstation=lab.state.gateway))
+        assert tool.recover(lab.name, "--dead", "etcd2").code == 10
+        assert lab.client().verify(written, "etcd1").whole
+    finally:
+        lab.power_off("etcd2")
+
+
+def test_a_host_whose_etcd_answers_the_other_nodes_cannot_be_declared_dead(fleet):
+    lab, tool = fleet(3)
+    try:
+        lab.shell("etcd3", "iptables -I INPUT -p tcp --dport 22 -j DROP")
+        refused = tool.run("recover", "--dead", "etcd3", "--yes", lab.name)
+        assert (refused.code, "its etcd answers" in refused.err) == (20, True), refused.err
+    finally:
+        lab.power_off("etcd3")

@@ -70,7 +70,12 @@ def test_an_answer_of_the_port_shows_life_unless_it_may_be_a_tunnels():
 @pytest.mark.parametrize("client", ["", find_client()])
 @pytest.mark.parametrize(
     ("inventory", "config", "expected"),
-    [({}, "1m", (60, 60, 6)), ({}, "2", (2, 10, 1)), ({"connect_timeout": 20}, "60", (20, 20, 2))],
+    [
+        ({}, "1m", (60, 60, 6)),
+        ({}, "2", (5, 10, 1)),
+        ({}, "6", (6, 10, 1)),
+        ({"connect_timeout": 20}, "60", (20, 20, 2)),
+    ],
 )
 def test_connect_timeout_comes_from_the_inventory_or_else_the_ssh_configuration(
     tmp_path, client, inventory, config, expected

@@ -28,6 +28,8 @@ from fleetrecover.runtime import runtime_of
 
 _NOT_ABOUT_LOGIN = ("not-ready", "unknown")
 """Kinds of problems of a host that has answered, and has not refused our login."""
+_MAY_BE_A_STRANGER = (*_NOT_ABOUT_LOGIN, "host-key", "login")
+"""Kinds of problems that do not show that the machine which has answered is the host."""
 
 UNACCOUNTED = FindingType("unaccounted", Severity.ERROR, "{problem}")
 """A voter may still be running where we cannot see it. Its text is assembled from the causes."""
@@ -198,9 +200,10 @@ def unreachable_member_finding(survey: Survey, seat: ClusterMember, dead: frozen
     node = survey.node(seat.host)
     if node.accessible or node.healthy:
         return None
-    advice = (
-        _restore_access(survey, node) if ssh_responds(node) else _("bring {node} back{gone}", node=node.name, gone=gone)
-    )
+    if ssh_responds(node):
+        advice = _or_replaced(survey, [node], _restore_access(survey, node))
+    else:
+        advice = _("bring {node} back{gone}", node=node.name, gone=gone)
     if not seat.name:
         return UNSTARTED_AND_UNREACHABLE.on(node.name, member=seat.label, cause=cause(survey, node), advice=advice)
     kind = MEMBER_NOT_CHECKED if _denies_access(node) else MEMBER_UNREACHABLE
@@ -357,6 +360,8 @@ def _advice(
     alive = [node for node in hosts if ssh_responds(node)]
     silent = [node for node in hosts if not ssh_responds(node)]
     remedies = list(dict.fromkeys(_restore_access(survey, node) for node in alive))
+    if remedies:
+        remedies[-1] = _or_replaced(survey, alive, remedies[-1])
     if silent and not any(ssh_responds(node) for node in survey.nodes):
         hints = dict.fromkeys(node.problem.hint for node in silent if node.problem and node.problem.hint)
         remedies.append(
@@ -401,6 +406,19 @@ def _restore_access(survey: Survey, node: NodeFacts) -> str:
         len(alike) or 1,
         node=hosts,
         hint=hint,
+    )
+
+
+def _or_replaced(survey: Survey, nodes: Sequence[NodeFacts], advice: str) -> str:
+    """Add the way on for hosts that may be gone, and cannot be declared dead because their addresses answer."""
+    hosts = [node.name for node in nodes if node.problem is not None and node.problem.kind in _MAY_BE_A_STRANGER]
+    if not hosts or not any(node.reachable for node in survey.nodes):
+        return advice
+    return _(
+        "{advice}. If a firewall or another machine answers there, remove {hosts} from the inventory, then run "
+        "`fleetrecover diagnose`",
+        advice=advice,
+        hosts=", ".join(hosts),
     )
 
 
@@ -542,15 +560,13 @@ def entries(count: int) -> str:
 
 def _dead_advice(survey: Survey, node: NodeFacts) -> str:
     if node.problem is not None and node.problem.kind in _NOT_ABOUT_LOGIN:
-        return _(
-            "make {node} reachable ({reason}), or power it off. If a firewall or another machine answers at its address, "
-            "remove {node} from the inventory, then run `fleetrecover diagnose`",
-            node=node.name,
-            reason=node.problem.hint or _("see `fleetrecover survey`"),
-        )
+        reason = node.problem.hint or _("see `fleetrecover survey`")
+        fix = _("make {node} reachable ({reason}), or power it off", node=node.name, reason=reason)
+        return _or_replaced(survey, [node], fix)
     if not node.reachable:
         why = node.problem.hint if node.problem is not None and node.problem.hint else _("check the SSH user and key")
-        return _("fix the login to {node} ({reason}), or power it off", node=node.name, reason=why)
+        fix = _("fix the login to {node} ({reason}), or power it off", node=node.name, reason=why)
+        return _or_replaced(survey, [node], fix)
     if node.cli_version is None:
         return _("{advice}; or power {node} off to exclude it", advice=engine_advice(survey, node), node=node.name)
     if node.log is None:

@@ -217,7 +217,7 @@ class TargetResolver:
             remember(*_passwords_in(tokens.command(command)))  # its shell may quote it in an error
         timeout = self.fleet.ssh.connect_timeout
         if timeout == limits.CONNECT:
-            timeout = _seconds(found.one("connecttimeout") or "") or timeout
+            timeout = max(_seconds(found.one("connecttimeout") or "") or timeout, limits.LEAST_SILENCE)
         return Target(
             label=label,
             address=address,

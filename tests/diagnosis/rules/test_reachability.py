@@ -32,6 +32,7 @@ FIRST = node(1, log(1, [(2, 20)]))
 CLOSED = replace(unreachable_node(2), problem=Problem("login", "it does not let op in", "see its keys"))
 UNREADABLE = replace(node(2, log(2, [(2, 20)])), log=None)
 LET_IN = "etcd2 is powered on, but the login failed: see its keys"
+OR_REPLACED = ". If a firewall or another machine answers there, remove etcd2 from the inventory, then run `fleetrecover diagnose`"
 NO_HOST_HAS = "no host has the data of etcd9: find its disk; or, if it was overwritten or is gone for good: "
 
 
@@ -103,7 +104,7 @@ def seats(there: Survey, *voters: int) -> tuple[ClusterMember, ...]:
             "no host responds, so check this machine first (network, gateway, DNS, firewall): "
             "`fleetrecover survey` shows what was tried",
         ),
-        ([FIRST, CLOSED], ["etcd2"], (1, 2), [], LET_IN),
+        ([FIRST, CLOSED], ["etcd2"], (1, 2), [], LET_IN + OR_REPLACED),
     ],
 )
 def test_the_advice_for_an_unaccounted_voter_depends_on_why_it_is_missing(
@@ -144,7 +145,7 @@ LED = replace(FIRST, status=status(1, healthy=True, leader=2))
             "member-unstarted",
             f"bring etcd2 back{REMOVED.format('etcd2')}",
         ),
-        ([FIRST, CLOSED], 2, {}, "member-not-checked", LET_IN),
+        ([FIRST, CLOSED], 2, {}, "member-not-checked", LET_IN + OR_REPLACED),
         ([LED, unreachable_node(2)], 2, {}, "member-unhealthy", "bring etcd2 back"),
         ([FIRST, node(2)], 2, {}, "", ""),
         ([FIRST, replace(unreachable_node(2), status=status(2, healthy=True))], 2, {}, "", ""),

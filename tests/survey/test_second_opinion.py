@@ -1,0 +1,54 @@
+"""A host that does not greet as SSH is dead only if its address is silent for a reachable node too."""
+
+from dataclasses import replace
+
+import pytest
+
+from fleetrecover.cluster.declared_dead import ssh_responds
+from fleetrecover.errors import Unreachable
+from fleetrecover.model import Fleet, Host
+from fleetrecover.remote.reach import NotReady, _NoGreeting
+from fleetrecover.survey.collect import take_survey
+from fleetrecover.survey.reader import ReadCache
+from tests.fakes.transport import FakeTransport, failed
+from tests.survey.builders import sound
+
+FLEET = Fleet("prod", (Host("etcd1", "10.0.0.1"), Host("etcd2", "10.0.0.2")))
+
+
+def surveyed(error, ssh, client, peer, fleet=FLEET):
+    answer = failed() if ssh is None else f"0 {ssh}\n1 {client}\n2 {peer}\n"
+    transport = FakeTransport({"etcd1": {**sound(1), "peer-ports": answer}, "etcd2": error("etcd2", "no greeting")})
+    return take_survey(fleet, transport, sleep=lambda _: None).node("etcd2")
+
+
+@pytest.mark.parametrize(
+    ("error", "answers", "kind"),
+    [
+        (_NoGreeting, ("silent", "silent", "silent"), "unreachable"),
+        (_NoGreeting, ("refused", "silent", "silent"), "not-ready"),
+        (_NoGreeting, ("silent", "silent", "open"), "not-ready"),
+        (_NoGreeting, ("unknown", "unknown", "unknown"), "not-ready"),
+        (_NoGreeting, (None, None, None), "not-ready"),
+        (NotReady, ("silent", "silent", "silent"), "not-ready"),
+        (Unreachable, ("silent", "silent", "silent"), "unreachable"),
+        (Unreachable, ("unknown", "unknown", "unknown"), "unreachable"),
+        (Unreachable, ("silent", "open", "silent"), "not-ready"),
+    ],
+)
+def test_what_a_node_gets_from_the_address_decides(error, answers, kind):
+    node = surveyed(error, *answers)
+    assert (node.problem.kind, ssh_responds(node)) == (kind, kind == "not-ready")
+
+
+def test_a_node_is_not_asked_about_an_address_that_would_be_its_own():
+    forwarded = replace(FLEET, hosts=(FLEET.hosts[0], Host("etcd2", "127.0.0.1", port=2202)))
+    assert surveyed(Unreachable, "open", "open", "open", forwarded).problem.kind == "unreachable"
+
+
+def test_a_silent_address_is_waited_for_once_in_a_command():
+    answers = {**sound(1), "peer-ports": "0 silent\n1 silent\n2 silent\n"}
+    transport, memory = FakeTransport({"etcd1": answers, "etcd2": _NoGreeting("etcd2", "no greeting")}), ReadCache()
+    kinds = [take_survey(FLEET, transport, memory=memory).node("etcd2").problem.kind for _ in range(2)]
+    asked = [each for each in transport.asked if "10.0.0.2 22 " in each.command.script]
+    assert (kinds, len(asked)) == (["unreachable"] * 2, 1)
