@@ -32,7 +32,8 @@ FIRST = node(1, log(1, [(2, 20)]))
 CLOSED = replace(unreachable_node(2), problem=Problem("login", "it does not let op in", "see its keys"))
 UNREADABLE = replace(node(2, log(2, [(2, 20)])), log=None)
 LET_IN = "etcd2 is powered on, but the login failed: see its keys"
-OR_REPLACED = ". If a firewall or another machine answers there, remove etcd2 from the inventory, then run `fleetrecover diagnose`"
+OR_REPLACED = ". If a firewall or another machine answers there, remove etcd2 from the inventory, "
+OR_REPLACED += "then run `fleetrecover diagnose`"
 NO_HOST_HAS = "no host has the data of etcd9: find its disk; or, if it was overwritten or is gone for good: "
 
 
