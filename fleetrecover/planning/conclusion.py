@@ -18,11 +18,13 @@ from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.elections import EXITS
 from fleetrecover.diagnosis.rules.reachability import HOST_NOT_MEMBER
 from fleetrecover.diagnosis.rules.runs import RUN_OPEN
+from fleetrecover.diagnosis.rules.unknown import _DISK_GIVEN_UP
 from fleetrecover.diagnosis.suggestions import for_hosts, suggests_recover
 from fleetrecover.diagnosis.verification import CheckResult, Verification, judge, own_writes, whole_fleet
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RESEED, RESET, Hashes, NodeFacts, Survey
 from fleetrecover.language import N_, _, formatted, joined, ngettext
+from fleetrecover.language.message import numbered
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
 
@@ -136,6 +138,8 @@ def what_next(diagnosis: Diagnosis, missing: tuple[str, ...], hosts: int, *, rke
     if diagnosis.verdict is Verdict.HEALTHY:
         return _("Nothing to do.")
     if waits := awaited(diagnosis):
+        if any(each.code == _DISK_GIVEN_UP.code for each in waits):  # these end a run
+            return numbered(_("Left to do:"), [each.advice for each in waits])
         return _("The cluster is available, but needs your action: {advice}.", advice=_advice_once(waits))
     if missing:
         return reduced_cluster_advice(missing, hosts, rke=rke)

@@ -12,6 +12,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.facts import AbsentDisk, RunDir, RunManifest
 from fleetrecover.flows.observe import with_runs
+from fleetrecover.planning.conclusion import conclude
 from fleetrecover.planning.plan import RevisionAction
 from fleetrecover.survivor.choice import ProofKind
 from tests.fakes.nodes import make_log
@@ -75,6 +76,12 @@ def test_a_survivor_gives_the_disks_up_and_is_only_the_best_available():
     assert [each.advice for each in found.findings if each.code == "disk-given-up"] == [
         f"remove {DATA} from /etc/fstab on n1, n2, n3 before the next boot, and do not mount it"
     ]
+
+
+def test_the_line_of_a_disk_that_was_given_up_is_left_to_do():
+    found = conclude(with_data_dir(healthy_survey(3), "n2", unused_mount=DISK), RecoverOptions())
+    assert found.exit_code == 10
+    assert found.next.startswith(f"Left to do: (1) remove {DATA} from /etc/fstab on n2")
 
 
 def test_the_mount_comes_before_a_choice_of_sides():
