@@ -60,8 +60,7 @@ def quota_advice(survey: Survey, node: NodeFacts, size: int, usage: KeyUsage) ->
     else:
         lines.append(_("To keep all keys, raise the quota, one member at a time:"))
         lines += [formatted("  {}: {}", each.name, _how_to_raise(survey, each, own, quota)) for each, own in instances]
-    if is_rke(survey):
-        lasting = _("RKE keeps it only with quota-backend-bytes: {quota} under services.etcd.extra_args.", quota=quota)
+    if lasting := _how_to_keep(survey, node, quota):
         lines.append(formatted("  {}", lasting))
     delete = manual.delete_prefix(runtime_of(survey.fleet, node.host).hand, own_container(survey, node), "PREFIX")
     lines.append(
@@ -74,6 +73,24 @@ def quota_advice(survey: Survey, node: NodeFacts, size: int, usage: KeyUsage) ->
     )
     lines.append(_("Make one of these changes, then run the same command again"))
     return joined("\n", lines)
+
+
+def _how_to_keep(survey: Survey, node: NodeFacts, quota: int) -> str:
+    """Return the installer's own setting, or "". Its next upgrade would put the quota back below the database's size."""
+    own = own_container(survey, node)
+    if is_rke(survey):
+        return _("RKE keeps it only with quota-backend-bytes: {quota} under services.etcd.extra_args.", quota=quota)
+    if own is None or own.server is not None:
+        return ""
+    kind = kind_of(survey.fleet, node.host)
+    if kind == "static-pod":
+        return _(
+            "An upgrade by kubeadm keeps it only with quota-backend-bytes under etcd.local.extraArgs in the ConfigMap "
+            "kubeadm-config."
+        )
+    if kind == "systemd" or any(recreating_units(node, own.given_name)):
+        return _("If Kubespray manages etcd, it keeps it only with etcd_quota_backend_bytes: {quota}.", quota=quota)
+    return ""
 
 
 def _usage_lines(usage: KeyUsage) -> list[str]:
@@ -104,11 +121,19 @@ def _how_to_raise(survey: Survey, node: NodeFacts, own: Container, quota: int) -
         file = own.config.opaque.removeprefix(_CONFIG_FILE)
         return _("set quota-backend-bytes: {quota} in etcd's file {file}, and restart etcd", quota=quota, file=file)
     if units:
+        unit, restart = units[0], OnHost(survey.fleet, node.host, manual.restart_unit(units[0]))
+        if setting.startswith(_VARIABLE):
+            return _(
+                "set {setting} in the unit {unit} or its EnvironmentFile, then `{restart}`",
+                setting=setting,
+                unit=unit,
+                restart=restart,
+            )
         return _(
-            "set {setting} in the unit {unit} or its EnvironmentFile, then `{restart}`",
+            "set {setting} in the ExecStart of the unit {unit}, then `{restart}`",
             setting=setting,
-            unit=units[0],
-            restart=OnHost(survey.fleet, node.host, manual.restart_unit(units[0])),
+            unit=unit,
+            restart=restart,
         )
     if kind == "static-pod":
         return _(

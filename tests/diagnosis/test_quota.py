@@ -1,5 +1,9 @@
 """The advice for a quota that current keys fill."""
 
+from dataclasses import replace
+
+import pytest
+
 from fleetrecover.diagnosis.quota import KeyUsage, quota_advice
 from tests.diagnosis.builders import healthy_survey
 
@@ -26,3 +30,14 @@ def test_keys_that_were_not_read_are_reported_and_both_ways_out_remain():
     assert "raise the quota" in text and "del --prefix" in text
     usage.add(b"/a/b", b"")
     assert "only the first 1 key: timeout" in advice(usage)
+
+
+@pytest.mark.parametrize(
+    ("runtime", "place", "lasting"),
+    [("systemd", "ExecStart", "etcd_quota_backend_bytes"), ("static-pod", "manifest", "etcd.local.extraArgs")],
+)
+def test_a_raised_quota_is_also_set_where_the_installer_takes_it_from(runtime, place, lasting):
+    survey = healthy_survey()
+    survey = replace(survey, fleet=replace(survey.fleet, etcd=replace(survey.fleet.etcd, runtime=runtime)))
+    text = quota_advice(survey, survey.nodes[0], 2 << 30, KeyUsage())
+    assert place in text and lasting in text and "EnvironmentFile" not in text
