@@ -728,6 +728,8 @@ class NodeFacts:
     lacks_image: bool = field(default=False, kw_only=True)  # read only for a static pod, and for a future service
     missing_user: str = field(default="", kw_only=True)  # its service runs as this user, whom the host does not know
     lost_peer_addresses: tuple[str, ...] = field(default=(), kw_only=True)  # advertised; it lacks and cannot reach them
+    exit_code: int = field(default=0, kw_only=True)  # of its last stop; read only if it keeps being stopped
+    exit_error: str = field(default="", kw_only=True)  # the last error that it logged before that exit
     cgroup_drivers: tuple[tuple[str, str], ...] = field(default=(), kw_only=True)  # (file, driver), if they differ
     removed_by: str = field(default="", kw_only=True)  # the run in this workstation's journal that removed its member
     other_etcd: str = field(default="", kw_only=True)  # the path at which a future service finds another etcd version

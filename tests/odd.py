@@ -13,6 +13,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from typing import Any
 
 from fleetrecover.commands import (
+    _hosts,
+    _stops,
     activity,
     bump,
     causes,
@@ -187,6 +189,8 @@ def every_probe() -> Iterator[tuple[str, Probe[Any]]]:
         symptoms,
         search,
         rancher,
+        _hosts,
+        _stops,
     ):
         for name, function in inspect.getmembers(module, inspect.isfunction):
             gives = typing.get_type_hints(function).get("return")

@@ -67,7 +67,7 @@ def cannot_run(node: NodeFacts) -> bool:
         return True
     if node.data is not None and node.data.absent is not None:
         return True  # the next mount would hide what it writes
-    if files_missing(node) or node.missing_paths or node.lost_addresses or lacks_etcdctl(node):
+    if files_missing(node) or node.missing_paths or node.lost_addresses or node.missing_user or lacks_etcdctl(node):
         return True
     return misnamed_certificate(node) or _has_expired(node) or cannot_write(node) or is_full(node)
 

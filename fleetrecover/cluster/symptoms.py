@@ -8,8 +8,16 @@ STALLED = 5.0
 """The seconds of stalled flushes from which requests time out. etcd gives up on one after 5 s and two election timeouts."""
 SLOW_FLUSH = 0.1
 """The mean seconds of a flush on a slow disk. etcd asks for 0.01."""
+_LOGGED_FLUSH = 1.0
+"""The seconds from which etcd logs a flush as a stall."""
 SEVERAL_STOPS = 3
 FREQUENT_ELECTIONS = 5
+_LOG_UNKNOWN = "recent-log"
+"""The kind, in `NodeFacts.unknown`, of a log that could not be read. The absence of symptoms then means nothing."""
+
+
+def _has_unknown_log(node: NodeFacts) -> bool:
+    return any(problem.kind == _LOG_UNKNOWN for problem in node.unknown)
 
 
 def has_slow_disk(node: NodeFacts) -> bool:
@@ -23,6 +31,8 @@ def suffers_from_its_disk(node: NodeFacts) -> bool:
     if not node.up or not has_slow_disk(node):
         return False
     if node.symptoms is not None and sum(node.symptoms.stalls) >= STALLED:
+        return True
+    if _has_unknown_log(node) and node.flush_times is not None and node.flush_times.mean >= _LOGGED_FLUSH:
         return True
     # Without a leader it cannot serve on any disk.
     return not node.healthy and node.status is not None and node.status.leader_id != 0

@@ -19,12 +19,15 @@ LOG_LINES = 3000
 """Enough for several starts of about a hundred lines each, among the warnings of a slow member."""
 
 # The last 200 events and 30 warnings, in the order of the log. A start line is cut after its data directory.
+# Of any other last line, only the time is sent: it shows where the log ends.
 _FILTER = (
     """awk -v events=@EVENTS@ -v warnings=@WARNINGS@ -v next_log=@NEXT_LOG@ '
-  $0 == next_log { line[NR] = $0; next }
+  function end_log(at) { if (!(at in line) && match(last, /^[^ ]* /)) line[at] = substr(last, 1, RLENGTH) "end of the log" }
+  $0 == next_log { end_log(last_at); last = ""; line[NR] = $0; next }
+  /^[@0-9]/ { last = $0; last_at = NR }
   $0 ~ events { line[NR] = $0; delete line[event[++e % 200]]; event[e % 200] = NR; next }
   $0 ~ warnings { line[NR] = $0; delete line[warning[++w % 30]]; warning[w % 30] = NR }
-  END { for (n = 1; n <= NR; n++) if (n in line) print substr(line[n], 1, 600) }'
+  END { end_log(last_at); for (n = 1; n <= NR; n++) if (n in line) print substr(line[n], 1, 600) }'
 """.replace("@EVENTS@", quote(EVENTS))
     .replace("@WARNINGS@", quote(WARNINGS))
     .replace("@NEXT_LOG@", quote(NEXT_LOG))

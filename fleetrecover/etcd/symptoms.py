@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
-from fleetrecover.etcd.output import LogLevel, LogRecord, plain_line, read_logs
+from fleetrecover.etcd.output import LogLevel, LogRecord, _shortened, plain_line, read_logs
 
 WINDOW = 300.0
 """The seconds that count as recent."""
@@ -31,11 +31,14 @@ WARNINGS = '"level":"(warn|error)"| [WE] [|] |rejected connection.*tls: '
 _SLOW_REQUEST = re.compile("took too long|took too much time|overloaded|timed out waiting|request timed out")
 _DURATION = re.compile(r'(?:"took":"|sync duration of )(?:(\d{1,4})m(?=\d))?(\d{1,4}(?:\.\d+)?)s')
 _MOST_WARNINGS = 3
+_FIRST_LINE = 10.0
+"""The seconds that may lie between a start, as the runtime dates it, and the first line of the log."""
 _REJECTED = re.compile(
     r'rejected connection.*?(?:from |"remote-addr":)"\[?(?P<address>[0-9a-f.:]+)\]?:\d+"'
     r'.*?error(?: |":)"(?P<error>(?:remote error: )?tls: (?:[^"\\]|\\.)*)'
 )
 """A failed TLS handshake. A check of the port, such as our own, ends with EOF instead."""
+_PORT_CHECK = re.compile(r'rejected connection.*error(?: |":)"EOF"')
 _OTHER_CLUSTER = "cluster ID mismatch"
 _REJECTIONS, _REJECTION_WINDOW = 5, 60.0
 """So many rejections within so many seconds are no single attempt. A peer tries several times a second."""
@@ -112,6 +115,12 @@ def _was_removed(records: Sequence[LogRecord]) -> bool:
     return False
 
 
+def _ends_before(log: str, started: float, now: float, utc_offset: int) -> bool:
+    """Return whether a log has no line since etcd was `started`, so that it cannot be that of the running process."""
+    ages = [age for dated in _with_ages(log, now, utc_offset) for age, record in dated if record.text != RUN_ENDED]
+    return now - started > _FIRST_LINE and all(age > now - started + _FIRST_LINE for age in ages)
+
+
 def _with_ages(output: str, now: float, utc_offset: int) -> Iterator[list[tuple[float, LogRecord]]]:
     """Yield the member's records in each log, with their ages in seconds. One of unknown age counts as old.
 
@@ -180,8 +189,10 @@ def _last_warnings(records: Sequence[LogRecord]) -> tuple[str, ...]:
     """Return the last warnings that differ in more than their numbers. Quoted text may name a key, and is left out."""
     found: dict[str, str] = {}
     for record in reversed(records):
+        if _PORT_CHECK.search(record.text):
+            continue
         if record.level in (LogLevel.WARNING, LogLevel.ERROR) and len(found) < _MOST_WARNINGS:
-            text = re.sub(r' ?"(.*"|.*)', "", re.split(r"\b[WE] \| ", plain_line(record.text))[-1])[:160]
+            text = _shortened(re.sub(r' ?"(.*"|.*)', "", re.split(r"\b[WE] \| ", plain_line(record.text))[-1]), 160)
             found.setdefault(re.sub(r"[0-9a-f]*\d[0-9a-f.]*", "", text), text)
     return tuple(reversed(found.values()))
 

@@ -47,6 +47,13 @@ def from_node(node: NodeFacts, cluster: str) -> Draft:
     ]
     if any(row.address != node.host.address for row in rows):
         notes.append(_("the addresses are etcd's peer addresses. Check that SSH can reach them"))
+        if node.lost_addresses or node.lost_peer_addresses:
+            notes.append(
+                _(
+                    "{address} no longer has its peer address, so the others may have moved too",
+                    address=node.host.address,
+                )
+            )
     draft = Draft(cluster, tuple(rows), ssh=_login(node), notes=tuple(notes))
     if not has_own_row:
         draft = _with_given_host(draft, node)
@@ -123,7 +130,8 @@ def _with_candidates(draft: Draft, node: NodeFacts, named: Sequence[tuple[str, s
 def _on_this_host(node: NodeFacts, row: HostRow) -> HostRow:
     """Give a member of the queried host the address that has just worked, and its peer address if that is another."""
     advertised = {host_of_url(url) for each in node.containers for url in each.peer_urls}
-    is_outdated = row.address in node.lost_addresses or (advertised and row.address not in advertised)
+    lost = (*node.lost_addresses, *node.lost_peer_addresses)
+    is_outdated = row.address in lost or (advertised and row.address not in advertised)
     if row.address not in (node.host.address, *_THIS_HOST) and not is_outdated:
         row = replace(row, etcd_address=row.address)
     return replace(row, address=node.host.address)

@@ -10,9 +10,10 @@ from datetime import UTC, datetime
 from typing import Any, TypeVar
 
 from fleetrecover.cluster.instances import own_of
-from fleetrecover.cluster.members import host_of_url
+from fleetrecover.cluster.members import host_of_url, port_of_url
 from fleetrecover.cluster.wiped import is_fuller, may_be_wiped
 from fleetrecover.commands import causes, evidence, probes
+from fleetrecover.commands._hosts import leads_nowhere
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.etcd.output import STACK_LINES, fatal_error, is_wrappers_error, last_records, rejects_certificates
@@ -40,7 +41,7 @@ def likely_probes(fleet: Fleet, node: NodeFacts) -> tuple[Probe[Any], ...]:
     likely: list[Probe[Any]] = list(_platform_probes(fleet, node).values())
     if own is None:
         return tuple(likely)
-    if _listens_on(node, own):
+    if _listens_on(node, own) or _advertises(node, own):
         likely.append(evidence.local_addresses())
     if _has_failed(own):
         likely.append(_log(fleet, node, own))
@@ -58,6 +59,8 @@ def with_causes(fleet: Fleet, reader: NodeReader, node: NodeFacts) -> NodeFacts:
         return node
     if own.state == "running" and not node.healthy:
         node = replace(node, runs_with_old_ca=_runs_with_old_ca(fleet, reader, node, own))
+    if not node.healthy:
+        node = replace(node, lost_peer_addresses=_lost_peer_addresses(reader, node, own))
     if node.status is not None:
         return _with_other_data(fleet, reader, node, own) if may_be_wiped(node) else node
     if (wanted := _listens_on(node, own)) and (present := _read(reader, evidence.local_addresses())):
@@ -164,6 +167,23 @@ def _listens_on(node: NodeFacts, own: Container) -> frozenset[str]:
         return frozenset()
     hosts = map(host_of_url, (*own.config.listen_peer_urls, *own.config.listen_client_urls))
     return frozenset(filter(_FIXED_ADDRESS.fullmatch, hosts))
+
+
+def _advertises(node: NodeFacts, own: Container) -> dict[str, int]:
+    """Return the peer addresses and ports that etcd does not bind, and at which we have not just reached the host."""
+    if own.network != "host" or node.through:
+        return {}
+    proven = {node.host.address, *_listens_on(node, own)}
+    ports = {host_of_url(url): port_of_url(url) for url in own.peer_urls}
+    return {host: port for host, port in ports.items() if _FIXED_ADDRESS.fullmatch(host) and host not in proven}
+
+
+def _lost_peer_addresses(reader: NodeReader, node: NodeFacts, own: Container) -> tuple[str, ...]:
+    """Return the advertised addresses that the host lacks and cannot reach. One that it only lacks may be a NAT's."""
+    advertised = _advertises(node, own)
+    present = _read(reader, evidence.local_addresses()) if advertised else None
+    lacking = sorted(advertised.keys() - present) if present else []
+    return tuple(address for address in lacking if _read(reader, leads_nowhere(address, advertised[address])))
 
 
 def _log(fleet: Fleet, node: NodeFacts, own: Container) -> Probe[str]:

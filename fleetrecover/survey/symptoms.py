@@ -8,19 +8,26 @@ from dataclasses import replace
 from typing import Any
 
 from fleetrecover.cluster.instances import files_on_host, own_of
-from fleetrecover.cluster.symptoms import keeps_being_stopped
+from fleetrecover.cluster.symptoms import _LOG_UNKNOWN, _has_unknown_log, keeps_being_stopped
 from fleetrecover.commands import rancher, symptoms
+from fleetrecover.commands._stops import last_exit, pod_stops
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.evidence import CertificateFiles
-from fleetrecover.etcd.symptoms import WINDOW, FlushTimes, read_symptoms
-from fleetrecover.facts import Container, NodeFacts
+from fleetrecover.etcd.symptoms import WINDOW, FlushTimes, _ends_before, read_symptoms
+from fleetrecover.facts import Container, NodeFacts, Problem
+from fleetrecover.language import _
 from fleetrecover.model import Fleet
-from fleetrecover.runtime import is_rancher, runtime_of
+from fleetrecover.runtime import is_rancher, kind_of, runtime_of
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.util.run_names import started_at
+from fleetrecover.util.timestamps import seconds
 
 _DENIED = re.compile("permission denied|error listing data dir")
 """etcd 3.4 does not say why it cannot list its data directory."""
+_STREAMS = frozenset({"default", "stderr", "stdout", "/dev/stderr", "/dev/stdout", "systemd/journal"})
+"""The values of --log-outputs that reach the runtime's log."""
+_BY_SIGNAL = 128
+"""A container's exit code from this on is that of a signal."""
 
 
 def member_log(fleet: Fleet, node: NodeFacts, own: Container, lines: int) -> Probe[str]:
@@ -59,19 +66,60 @@ def with_symptoms(fleet: Fleet, reader: NodeReader, node: NodeFacts) -> NodeFact
     own, probe = own_of(fleet, node), log_probe(fleet, node)
     if own is None or probe is None:
         return node
-    text, __ = reader.attempt(probe, reader.batch([probe])[0])
+    text, problem = reader.attempt(probe, reader.batch([probe])[0])
+    gap = problem.message if problem is not None else ""
     if text is not None:
-        for secret in runtime_of(fleet, node.host).secrets(own.spec) if own.spec is not None else ():
-            text = text.replace(secret, "***")
         now = time.time() + (node.clock_offset or 0.0)
-        seen = read_symptoms(text, now, node.utc_offset, running=own.state == "running")
+        seen = read_symptoms(_masked(fleet, node, own, text), now, node.utc_offset, running=own.state == "running")
         node = replace(node, symptoms=replace(seen, stops=max(0, seen.stops - _stops_of_runs(node))))
+        gap = _gap_in_log(node, own, text, now)
+    if gap:
+        node = replace(node, unknown=(*node.unknown, Problem(_LOG_UNKNOWN, gap)))
     wanted = _cause_probes(fleet, node, own)
     results = reader.batch(list(wanted.values())) if wanted else []
     for (fact, each), result in zip(wanted.items(), results, strict=True):
         if value := reader.attempt(each, result)[0]:
             node = replace(node, **{fact: value})
-    return node
+    return _with_last_stop(fleet, reader, node, own) if keeps_being_stopped(node) else node
+
+
+def _masked(fleet: Fleet, node: NodeFacts, own: Container, text: str) -> str:
+    for secret in runtime_of(fleet, node.host).secrets(own.spec) if own.spec is not None else ():
+        text = text.replace(secret, "***")
+    return text
+
+
+def _gap_in_log(node: NodeFacts, own: Container, text: str, now: float) -> str:
+    """Return why a log that could be read is not that of the running etcd, or "". Reading stops at zeros, without an error."""
+    if own.state != "running":
+        return ""
+    given = own.config.given if own.config is not None else {}
+    outputs = given.get("log-outputs") or given.get("log-output") or "default"
+    if _STREAMS.isdisjoint(outputs.split(",")):
+        return _("etcd logs to {file}", file=outputs)
+    started = seconds(own.started_at)
+    if started is not None and _ends_before(text, started, now, node.utc_offset):
+        return _("it has no line since etcd's last start")
+    return ""
+
+
+def _with_last_stop(fleet: Fleet, reader: NodeReader, node: NodeFacts, own: Container) -> NodeFacts:
+    """Add what the runtime knows of the last stop. The log alone cannot tell an exit from a kill."""
+    kind = kind_of(fleet, node.host)
+    if kind == "systemd":
+        exits = last_exit(own.name)
+        code, error = reader.attempt(exits, reader.batch([exits])[0])[0] or (0, "")
+        return replace(node, exit_code=code, exit_error=_masked(fleet, node, own, error))
+    if own.state != "running" and 0 < own.exit_code < _BY_SIGNAL:
+        node = replace(node, exit_code=own.exit_code)
+    if kind != "static-pod":
+        return node
+    probe = pod_stops()
+    pod = reader.attempt(probe, reader.batch([probe])[0])[0]
+    if pod is None or not pod.replaced:
+        return node
+    stopper = _("the kubelet stops it each time it replaces the pod's sandbox")
+    return replace(node, stoppers=(stopper, *node.stoppers), cgroup_drivers=pod.drivers)
 
 
 def _stops_of_runs(node: NodeFacts) -> int:
@@ -90,7 +138,8 @@ def _cause_probes(fleet: Fleet, node: NodeFacts, own: Container) -> dict[str, Pr
     seen, flushes = node.symptoms, flush_probe(fleet, node)
     # Without a leader, every request is slow.
     has_leader = node.status is not None and node.status.leader_id != 0
-    if flushes is not None and seen is not None and (seen.stalls or (seen.is_slow and has_leader)):
+    is_slow = seen is not None and bool(seen.stalls or (seen.is_slow and has_leader))
+    if flushes is not None and (is_slow or _has_unknown_log(node)):
         wanted["flush_times"] = flushes
     if keeps_being_stopped(node):
         wanted["stoppers"] = symptoms.stoppers()

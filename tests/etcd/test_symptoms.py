@@ -143,3 +143,10 @@ def test_a_removal_counts_at_any_age_until_the_member_serves_again(told):
     warnings = [capnslog(100, f"W | rafthttp: lost the connection {number}") for number in range(40)]
     assert read(capnslog(9900, SERVES), told, capnslog(200, START), *warnings).removed
     assert not read(told, capnslog(200, START), capnslog(190, SERVES)).removed
+
+
+def test_a_check_of_the_port_is_no_warning_and_a_long_warning_keeps_its_end():
+    check = json_line(5, '"msg":"rejected connection on peer endpoint","remote-addr":"10.0.0.2:4711","error":"EOF"')
+    unequal = capnslog(9, f"E | etcdmain: error validating peerURLs {'{ID:1} ' * 40}: member count is unequal")
+    [warning] = read(unequal, check).warnings
+    assert warning.startswith("etcdmain: error validating") and warning.endswith("member count is unequal")

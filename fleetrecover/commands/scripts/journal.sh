@@ -1,6 +1,9 @@
 # Prints the last $FR_LINES entries of $unit's own processes, without systemd's remarks, each after its time.
 # Before 3.5, etcd sends its level and package as fields. They are put back where its other logs have them.
-{ journalctl --no-pager --quiet --output=export --lines="$FR_LINES" "_SYSTEMD_UNIT=$unit" || echo __FAILED; } |
+# journald gives no unit to a message whose sender has already exited, as such an etcd has after its fatal error.
+main=$(systemctl show -p ExecMainPID -- "$unit" 2>/dev/null | sed -n 's/^ExecMainPID=//p')
+{ journalctl --no-pager --quiet --output=export --lines="$FR_LINES" "_SYSTEMD_UNIT=$unit" \
+  + SYSLOG_IDENTIFIER=etcd "_PID=${main:-0}" || echo __FAILED; } |
   tr '\000' '\001' | awk '
   function finish() {
     if (text != "") print "@" time " " level package text

@@ -14,6 +14,7 @@ from fleetrecover.cluster.obstacles import current_error, is_removed_cause
 from fleetrecover.cluster.placement import can_elect
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.rules.certificates import WRONG_CA
+from fleetrecover.diagnosis.rules.hosts import _moved_hosts_finding
 from fleetrecover.facts import AWAITS_QUORUM, Certificate, NodeFacts, PeerPort, Survey
 from fleetrecover.language import N_, _, counted, joined, ngettext
 from fleetrecover.runtime import runtime_of
@@ -53,6 +54,8 @@ def why_not_started(survey: Survey, known: Sequence[ClusterMember], ready: Seque
     if can_elect(survey, known, running):
         return _("etcd runs with intact data on {hosts}, but has elected no leader", hosts=", ".join(running))
     down = [node for node in nodes if not node.up]
+    if lacking := [node.name for node in down if node.supplied_files]:
+        return _("etcd lacks its certificates on {hosts}, although its data is intact", hosts=", ".join(lacking))
     if unattended := [node.name for node in down if node.launcher is not None and node.launcher.state == "stopped"]:
         return _("the kubelet is stopped on {hosts}", hosts=", ".join(unattended))
     if looping := [node.name for node in down if _fails_silently(survey, node)]:
@@ -103,6 +106,8 @@ def separation_finding(survey: Survey, known: Sequence[ClusterMember], ready: Se
     if len(nodes) < needed:
         return None
     if _most_votes(survey, nodes, _are_cut_off) < needed:
+        if (moved := _moved_hosts_finding(nodes)) is not None:
+            return moved
         addresses = set()
         for one, other in combinations(nodes, 2):
             for port in filter(None, (_closed_port(survey, one, other), _closed_port(survey, other, one))):

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from fleetrecover.cluster.alarms import DEFAULT_QUOTA, NOSPACE
+from fleetrecover.cluster.certificates import files_missing
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.obstacles import SPACE_MARGIN, is_full, is_read_only
+from fleetrecover.commands.shell import quote
 from fleetrecover.diagnosis.advice import alarm_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.rules.certificates import certificate_findings, file_findings
@@ -24,8 +26,9 @@ from fleetrecover.diagnosis.rules.prerequisites import (
 )
 from fleetrecover.diagnosis.rules.runs import backup_findings
 from fleetrecover.diagnosis.rules.unknown import absent_disk_finding
+from fleetrecover.diagnosis.suggestions import OnHost, Rerun
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.language import N_, _
+from fleetrecover.language import N_, NN_, _
 
 CLOCK_WARNING = 1.0
 CLOCK_ERROR = 30.0
@@ -38,6 +41,7 @@ def host_findings(survey: Survey) -> Iterator[Finding]:
         if node.reachable:
             for rule in NODE_RULES:
                 yield from rule(survey, node)
+    yield from filter(None, [_moved_hosts_finding(survey.nodes)])
     yield from backup_findings(survey)
 
 
@@ -141,7 +145,65 @@ ADDRESS_GONE = FindingType(
 )
 
 
+_PEER_ADDRESS_GONE = ADDRESS_GONE.variant(
+    NN_(
+        "{hosts} no longer has its peer address {addresses}, and cannot reach it",
+        "{hosts} no longer have their peer addresses {addresses}, and cannot reach them",
+    ),
+    N_(
+        "give each host its old address back, as a second one if need be. If that is impossible, put the new address "
+        "in etcd's --initial-advertise-peer-urls and --advertise-client-urls, in its certificates and in the "
+        "inventory. Then run `{recover}`, which updates the member list"
+    ),
+)
+
+
+def _moved_hosts_finding(nodes: Sequence[NodeFacts]) -> Finding | None:
+    """Return one finding for those of the hosts that advertise an address which leads nowhere.
+
+    It leaves no host out, because a NAT may forward that address for every host but the one behind it.
+    """
+    moved = [node for node in nodes if node.lost_peer_addresses]
+    if not moved:
+        return None
+    return _PEER_ADDRESS_GONE.on(
+        moved[0].name if len(moved) == 1 else None,
+        len(moved),
+        hosts=", ".join(node.name for node in moved),
+        addresses=", ".join(address for node in moved for address in node.lost_peer_addresses),
+    )
+
+
+_USER_MISSING = FindingType(
+    "user-missing",
+    Severity.ERROR,
+    N_("{node}: the user {user} of etcd's unit does not exist"),
+    N_("run `{add}`, then `{recover}`"),
+    check="image",
+    headline=True,
+)
+
+_HOST_RESET = FindingType(
+    "host-reset",
+    Severity.WARNING,
+    N_("{node} has neither etcd's data nor its certificates"),
+    N_("if it was reset on purpose, remove {node} from the inventory, then run `{diagnose}`"),
+    degrades=False,
+    waits=True,
+)
+
+
+def _reset_hosts(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+    """`kubeadm reset` and its like leave a host so. Nothing on it says whether it is meant to come back."""
+    is_empty = node.data is not None and not node.has_member and node.data.absent is None
+    if survey.healthy and is_empty and files_missing(node):
+        yield _HOST_RESET.on(node.name, diagnose=Rerun(("diagnose",)))
+
+
 def _unusable(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+    if node.missing_user:
+        add = OnHost(survey.fleet, node.host, f"useradd --system --user-group {quote(node.missing_user)}")
+        yield _USER_MISSING.on(node.name, user=node.missing_user, add=add)
     if node.data is not None and is_read_only(node):
         yield READ_ONLY.on(node.name, path=node.data.real)
     if node.lost_addresses:
@@ -223,6 +285,7 @@ NODE_RULES = (
     installation_findings,
     _alarms,
     _unusable,
+    _reset_hosts,
     _space,
     _quota,
     _ports,

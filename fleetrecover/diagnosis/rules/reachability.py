@@ -17,6 +17,7 @@ from fleetrecover.cluster.leaders import leading
 from fleetrecover.cluster.members import ClusterMember, locate_members, voting
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.advice import by_etcdctl, engine_advice, to_stop
+from fleetrecover.diagnosis.data_advice import backup_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.result import NOT_CHECKED
 from fleetrecover.diagnosis.suggestions import Rerun
@@ -321,9 +322,17 @@ class Again:
         )
 
 
-def _advice_for_silent(survey: Survey, names: str, command: str, *, has_hosts: bool) -> str:
-    """Return the advice for voters that no host answers for. `command` declares them dead."""
+def _advice_for_silent(survey: Survey, names: str, again: Again, words: Sequence[str], *, has_hosts: bool) -> str:
+    """Return the advice for voters that no host answers for. `words` are their arguments of `--dead`."""
+    command = again.with_dead(words)
     if not any(node.log is not None for node in survey.nodes):
+        if backup_advice(survey):
+            return _(
+                "make {names} reachable. If gone for good and powered off, {command} shows how to restore the older "
+                "data that a run has backed up",
+                names=names,
+                command=Again("diagnose", again.dead).with_dead(words),
+            )
         return _(
             "make {names} reachable: no other member's WAL is readable. If gone for good, only a backup or a snapshot "
             "is left: `fleetrecover snapshot list`",
@@ -374,8 +383,23 @@ def _advice(
     words = [_word(survey, label, of.get(label)) for label in labels if _nobody_answers(label, of.get(label), alive)]
     if words:
         names = joined(", ", (label for label in labels if _nobody_answers(label, of.get(label), alive)))
-        remedies.append(_advice_for_silent(survey, names, again.with_dead(words), has_hosts=bool(hosts)))
+        advice = _advice_for_silent(survey, names, again, words, has_hosts=bool(hosts))
+        remedies.append(_after_moved_hosts(survey, names, advice) if silent else advice)
     return joined("; ", remedies)
+
+
+def _after_moved_hosts(survey: Survey, silent: str, advice: str) -> str:
+    """What has changed one host's address has probably changed the others', and those hosts still have their data."""
+    moved = [node.name for node in survey.nodes if node.lost_peer_addresses or node.lost_addresses]
+    if not moved:
+        return advice
+    return _(
+        "the address of {moved} has changed, so {silent} may have moved too. If so, put the new addresses in the "
+        "inventory. Otherwise {advice}",
+        moved=", ".join(moved),
+        silent=silent,
+        advice=advice,
+    )
 
 
 def _nobody_answers(label: str, found: ClusterMember | NodeFacts | None, alive: Sequence[NodeFacts]) -> bool:

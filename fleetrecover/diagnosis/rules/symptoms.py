@@ -91,14 +91,36 @@ REPEATED_STOPS = FindingType(
 )
 
 
+_REPEATED_EXITS = REPEATED_STOPS.variant(
+    N_("{node}: etcd ended {count} times in {minutes} minutes while it served, last with exit code {code}{cause}"),
+    N_("fix the cause of that exit. `{recover}` treats the member as usual {minutes} minutes later"),
+)
+
+_DRIVERS_DIFFER = REPEATED_STOPS.variant(
+    N_("{node}: etcd was stopped {count} times in {minutes} minutes: {cause}. The cgroup drivers differ: {drivers}"),
+    N_(
+        "set the same cgroup driver in both files (for containerd, systemd is SystemdCgroup = true), and restart the "
+        "container runtime and the kubelet"
+    ),
+)
+
+
 def _stop_findings(node: NodeFacts) -> Iterator[Finding]:
     if node.symptoms is None or not keeps_being_stopped(node):
         return
-    unknown = _("it was killed, and the host does not show by what")
+    count = node.symptoms.stops
+    if node.exit_code and not node.symptoms.signalled and not node.stoppers:
+        error = _(". Its last error: {error}", error=node.exit_error) if node.exit_error else ""
+        yield _REPEATED_EXITS.on(node.name, code=node.exit_code, cause=error, count=count, minutes=_MINUTES)
+        return
+    unknown = _("its log has no reason, and the host does not show whether it exited or was killed")
     if node.symptoms.signalled:
         unknown = _("it got a signal to stop, and the host does not show from what")
-    cause = joined("; ", node.stoppers) or unknown
-    yield REPEATED_STOPS.on(node.name, count=node.symptoms.stops, minutes=_MINUTES, cause=cause)
+    drivers = joined(", ", (_("{driver} in {file}", driver=name, file=file) for file, name in node.cgroup_drivers))
+    declared = _DRIVERS_DIFFER if drivers else REPEATED_STOPS
+    yield declared.on(
+        node.name, cause=joined("; ", node.stoppers) or unknown, drivers=drivers, count=count, minutes=_MINUTES
+    )
 
 
 _REJECTED_STRANGER = FindingType(
@@ -117,6 +139,10 @@ _REJECTED_CLUSTER = _REJECTED_STRANGER.variant(
 )
 
 _REJECTED_HOST = _REJECTED_STRANGER.variant(N_("{member} keeps rejecting {node} ({error})"), "", waits=False)
+
+
+_BETWEEN_PEERS = ("bad certificate", "failed to verify", "does not match")
+"""The errors of a handshake in which another etcd has shown a certificate, or has refused the member's."""
 
 
 def _rejection_findings(survey: Survey) -> Iterator[Finding]:
@@ -140,7 +166,9 @@ def _rejection_finding(survey: Survey, member: NodeFacts, rejection: Rejection) 
     strangers = _initial_peers(survey, member) - hosts.keys()
     if rejection.address:
         declared, peer = _REJECTED_STRANGER, rejection.address
-        is_stranger = rejection.on_peer_port or rejection.address in strangers
+        # A scanner or a health check fails on the peer port too, but not over a certificate.
+        is_peer = rejection.on_peer_port and any(words in rejection.error for words in _BETWEEN_PEERS)
+        is_stranger = is_peer or rejection.address in strangers
     else:
         declared, peer = _REJECTED_CLUSTER, ", ".join(sorted(strangers))
         # Any host that is not a healthy member of this cluster could be the sender too.

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 
 from fleetrecover.cluster.replica import Replica
+from fleetrecover.cluster.symptoms import _LOG_UNKNOWN
 from fleetrecover.commands.node_programs import PROGRAMS, Need
 from fleetrecover.diagnosis.advice import on_hosts, to_stop
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
@@ -225,6 +226,12 @@ _FILES_UNREAD = PROBE_FAILED.variant(
 )
 
 
+_LOG_UNREAD = PROBE_FAILED.variant(
+    N_("{node}: etcd's log could not be read, so its recent stalls, stops and errors are unknown: {problem}"),
+    severity=Severity.WARNING,
+)
+
+
 def failed_probe_findings(survey: Survey) -> Iterator[Finding]:
     """Report each probe that gave no value, where no other finding does."""
     for node in survey.nodes:
@@ -232,7 +239,7 @@ def failed_probe_findings(survey: Survey) -> Iterator[Finding]:
             if problem is not None and problem.kind == UNREAD:
                 yield _FILES_UNREAD.on(node.name, problem=problem.message)
         for problem in node.unknown:
-            yield PROBE_FAILED.on(node.name, problem=problem.message)
+            yield (_LOG_UNREAD if problem.kind == _LOG_UNKNOWN else PROBE_FAILED).on(node.name, problem=problem.message)
 
 
 RULES: tuple[Rule, ...] = (

@@ -7,6 +7,7 @@ import pytest
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.etcd.symptoms import FlushTimes, Rejection, Symptoms, read_symptoms
+from fleetrecover.facts import Problem
 from fleetrecover.planning.conclusion import conclude
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import finish
@@ -47,9 +48,13 @@ def test_a_measurement_of_a_member_that_serves_is_only_a_note(facts, code):
     [
         (True, {"symptoms": Symptoms(stalls=(7.0,))}, "up to 7.0 s"),
         (False, {"flush_times": FlushTimes(100, 0.485, 1.024)}, "485 ms"),
+        (True, {"flush_times": FlushTimes(9, 1.5, None), "unknown": (Problem("recent-log", "no"),)}, "1,500 ms"),
         (True, {"symptoms": Symptoms(elections=9, elected_ago=5)}, "9 elections"),
         (True, {"symptoms": Symptoms(stops=3, signalled=True)}, "got a signal"),
         (False, {"symptoms": Symptoms(stops=4), "stoppers": ("/etc/crontab has it",)}, "/etc/crontab"),
+        (True, {"symptoms": Symptoms(stops=3)}, "whether it exited or was killed"),
+        (True, {"symptoms": Symptoms(stops=3), "exit_code": 1, "exit_error": "lost"}, "code 1. Its last error: lost"),
+        (True, {"symptoms": Symptoms(stops=3), "cgroup_drivers": (("/a", "x"), ("/b", "y"))}, "x in /a, y in /b"),
     ],
 )
 def test_a_cause_with_a_symptom_degrades_and_gets_no_repair(serves, facts, named):
@@ -73,6 +78,9 @@ def test_an_unhealthy_member_without_a_known_cause_shows_its_warnings_and_is_rep
         ("peer", "remote error: tls: bad certificate", 2, 1, False),
         ("peer", "remote error: tls: bad certificate", 20, 90, False),
         ("peer", "EOF", 20, 1, False),
+        ("peer", "tls: first record does not look like a TLS handshake", 20, 1, False),
+        ("peer", "tls: client didn't provide a certificate", 20, 1, False),
+        ("peer", "tls: failed to verify certificate: x509: certificate signed by unknown authority", 20, 1, True),
         ("client", "remote error: tls: bad certificate", 20, 1, False),
     ],
 )

@@ -1,0 +1,94 @@
+"""The diagnosis names what is wrong with a host before it offers to give anything up."""
+
+from dataclasses import replace
+
+import pytest
+
+from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.errors import Refused
+from fleetrecover.facts import Certificate, FileFault, PeerPort, RunDir, RunManifest
+from tests.fakes.nodes import make_log
+from tests.planning.builders import (
+    degraded_fleet,
+    healthy_survey,
+    plan_for_survey,
+    stopped_survey,
+    with_container,
+    with_node,
+)
+
+
+def found_in(survey, **options):
+    return diagnose(survey, RecoverOptions(**options))
+
+
+def all_intact():
+    survey = stopped_survey(3, 0)
+    for number in (2, 3):
+        survey = with_node(survey, f"n{number}", log=make_log(number, 3, 19))
+    return survey
+
+
+@pytest.mark.parametrize("method", ["reseed", "reset"])
+def test_a_host_without_the_units_user_is_left_out(method):
+    plan = plan_for_survey(with_node(stopped_survey(3, 2), "n3", missing_user="etcd"), RecoverOptions(method=method))
+    assert plan.unable == ("n3",) and "the user etcd of" in plan.left_out["n3"]
+
+
+def test_a_survivor_without_the_units_user_stops_the_plan():
+    survey = with_node(stopped_survey(3, 2), "n1", missing_user="etcd")
+    assert "useradd --system --user-group etcd" in found_in(survey).cause.advice
+    with pytest.raises(Refused, match="n1: the user etcd"):
+        plan_for_survey(survey)
+
+
+def test_a_changed_address_comes_before_declaring_the_silent_hosts_dead():
+    survey = stopped_survey(3, 0, 2)
+    assert "moved" not in found_in(survey).cause.advice
+    found = found_in(with_node(survey, "n1", lost_peer_addresses=("10.0.0.1",)))
+    assert "n2, n3 may have moved too" in found.cause.advice.partition("--dead")[0]
+    assert any("n1 no longer has its peer address 10.0.0.1" in each.message for each in found.findings)
+
+
+def test_members_that_cannot_meet_at_their_old_addresses_get_both_ways_out():
+    survey = all_intact()
+    ports = tuple(PeerPort(node.name, node.host.address, 2380, "silent") for node in survey.nodes)
+    for node in survey.nodes:
+        survey = with_container(survey, node.name, state="running")
+        survey = with_node(survey, node.name, ports=ports, lost_peer_addresses=(node.host.address,))
+    cause = found_in(survey).cause
+    assert cause.code == "address-gone"
+    assert "old address back" in cause.advice and "--initial-advertise-peer-urls" in cause.advice
+
+
+def test_a_backup_is_offered_when_the_only_member_is_silent():
+    run = "r20260101T000000Z-0001"
+    backup = RunDir(run, f"/kept/{run}", RunManifest(run, "fake", "n3", "", "reset"), original=True, finished=True)
+    survey = stopped_survey(3, 2, 1)
+    assert "snapshot list" in found_in(survey).cause.advice
+    survey = with_node(with_node(survey, "n1", keeps=(backup,)), "n2", keeps=(backup,))
+    assert "`fleetrecover diagnose --dead n3`" in found_in(survey).cause.advice
+    assert f"fleetrecover undo {run}" in found_in(survey, dead=frozenset({"n3"})).cause.advice
+
+
+def test_members_that_lack_their_certificates_cannot_simply_be_started():
+    found = found_in(with_node(all_intact(), "n2", supplied_files=("/ssl/n2.pem",), donor="n1"))
+    assert (found.remedy, found.why) == (Remedy.START, "etcd lacks its certificates on n2, although its data is intact")
+
+
+def test_members_with_one_name_are_reported():
+    survey = healthy_survey(3)
+    first, second, third = survey.nodes[0].members
+    members = (first, second, replace(third, name=second.name))
+    survey = replace(survey, nodes=tuple(replace(node, members=members) for node in survey.nodes))
+    assert ["n2, n3" in each.message for each in found_in(survey).findings if each.code == "same-name"] == [True]
+
+
+def test_a_host_without_data_and_certificates_may_have_been_reset_on_purpose():
+    fault = FileFault("/ssl/n3.pem", "is missing", absent=True)
+    missing = Certificate(fault.path, "", "", "", False, (), None, None, "missing", faults=(fault,))
+    survey = degraded_fleet(3, 1).survey()
+    assert "host-reset" not in {each.code for each in found_in(survey).findings}
+    findings = found_in(with_node(survey, "n3", certificates=(missing,))).findings
+    assert any("remove n3 from the inventory" in each.advice for each in findings)

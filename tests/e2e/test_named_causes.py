@@ -1,0 +1,92 @@
+"""What is wrong with a host is named on real hosts, and the printed way out works."""
+
+import shlex
+
+import pytest
+
+from fleetrecover.lab import rke
+from fleetrecover.lab.system import wait_until
+from tests.e2e.advice import finding, type_lines, types
+from tests.e2e.newcomer import newcomer_fixture  # noqa: F401 - a fixture
+from tests.e2e.outages import assert_whole
+from tests.e2e.tool import Tool
+
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
+
+VERSION = "3.4.23"
+
+
+@types("useradd --system --user-group {}")
+def test_a_host_without_the_units_user_is_left_out_until_the_printed_command_adds_it(newcomer, tmp_path):
+    lab, __ = newcomer(3, runtime="debian")
+    tool = Tool(lab.inventory, tmp_path / "state")
+    written = lab.client().fill("/before/", 50)
+    for name in ("etcd2", "etcd3"):
+        lab.shell(name, "systemctl stop etcd")
+        lab.wipe(name)
+    lab.shell("etcd3", "userdel etcd; rm -r /var/lib/etcd")
+    first = tool.recover(lab.name).document
+    assert first["missing"] == ["etcd3"] and "the user etcd of" in first["left_out"]["etcd3"]
+    assert lab.client().verify(written, "etcd1").whole
+    type_lines(finding(tool, "user-missing")["advice"])
+    tool.recover(lab.name)
+    assert_whole(lab, tool, written)
+
+
+def run_etcd(lab, name, peer_address, *options):
+    """Create the host's container anew. Its peers use plain HTTP, so that no certificate has to name their addresses."""
+    specs = lab.state.hosts
+    words = rke.etcd_run(next(spec for spec in specs if spec.name == name), specs, VERSION)
+    line = shlex.join([*words[:2], *options, *words[2:]]).replace("https://0.0.0.0:2380", "http://0.0.0.0:2380")
+    for spec in specs:
+        line = line.replace(f"https://{spec.address}:2380", f"http://{peer_address(spec.address)}:2380")
+    lab.shell(name, f"docker rm -f etcd; {line}")
+
+
+def former(address):
+    network, __, number = address.rpartition(".")
+    return f"{network}.{int(number) + 100}"
+
+
+def test_hosts_that_have_lost_their_peer_addresses_are_recovered_on_new_ones(newcomer, tmp_path):
+    lab, __ = newcomer(3, VERSION)
+    tool = Tool(lab.inventory, tmp_path / "state")
+    for host in lab.hosts:
+        lab.shell(
+            host.name,
+            f"docker stop -t 0 etcd; rm -r /var/lib/etcd/member; ip addr add {former(host.address)}/24 dev eth0",
+        )
+    for host in lab.hosts:
+        run_etcd(lab, host.name, former)
+    lab.wait_healthy()
+    written = lab.client().fill("/before/", 50)
+    for host in lab.hosts:
+        lab.shell(host.name, f"docker stop -t 0 etcd; ip addr del {former(host.address)}/24 dev eth0")
+    for host in lab.hosts:
+        lab.shell(host.name, "docker start etcd")
+    assert "etcd1, etcd2, etcd3 no longer have their peer addresses" in finding(tool, "address-gone")["message"]
+    for host in lab.hosts:
+        run_etcd(lab, host.name, str)
+    tool.recover(lab.name)
+    assert_whole(lab, tool, written)
+
+
+def test_a_log_that_cannot_be_read_is_unknown(newcomer, tmp_path):
+    lab, __ = newcomer(1, VERSION)
+    tool = Tool(lab.inventory, tmp_path / "state")
+    assert finding(tool, "probe-failed") is None
+    run_etcd(lab, "etcd1", str, "--log-driver=none")
+    lab.wait_healthy()
+    assert "etcd's log could not be read" in finding(tool, "probe-failed")["message"]
+
+
+def test_a_service_that_exits_with_a_code_is_not_said_to_be_killed(newcomer, tmp_path):
+    """Go exits with 2 on SIGQUIT, and logs nothing that is marked as fatal."""
+    lab, __ = newcomer(1, runtime="debian")
+    tool = Tool(lab.inventory, tmp_path / "state")
+    for __ in range(3):
+        lab.shell("etcd1", "kill -QUIT $(systemctl show --value -p MainPID etcd)")
+        wait_until(lambda: lab.shell("etcd1", "systemctl show --value -p MainPID etcd").strip() == "0", "the exit")
+        lab.shell("etcd1", "systemctl start etcd")
+        lab.wait_healthy()
+    assert "last with exit code 2" in finding(tool, "keeps-stopping")["message"]

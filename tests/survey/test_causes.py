@@ -1,0 +1,122 @@
+"""A cause is named on the host's own evidence, and a log that could not be read is unknown."""
+
+from dataclasses import replace
+
+import pytest
+
+from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.commands import _hosts, _stops, pods
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.model import Fleet, Host, Result
+from fleetrecover.survey.collect import take_survey
+from fleetrecover.systemd.unit import UnitSpec
+from fleetrecover.util.clock import now
+from tests.commands.shells import EACH_SHELL, program, run
+from tests.fakes.nodes import make_container
+from tests.fakes.transport import FakeTransport, failed
+from tests.survey.builders import INSPECT, sound
+
+STARTED = "2026-01-01T00:00:00Z"
+
+
+def answer(probe, shell=("sh",), programs=None):
+    done = run(list(shell), probe.command, programs)
+    return probe.parse(Result(probe.command, done.returncode, done.stdout, done.stderr))
+
+
+def surveyed(flag="", started=STARTED, **answers):
+    inspect = INSPECT.replace('"exited"', f'"running", "StartedAt": "{started}"')
+    given = {name.replace("_", "-"): each for name, each in answers.items()}
+    given["containers"] = inspect.replace('"--name=n"', f'"--name=n", "{flag}"') if flag else inspect
+    fleet = Fleet("prod", (Host("etcd1", "10.0.0.1"),))
+    return take_survey(fleet, FakeTransport({"etcd1": sound(1) | given}), sleep=lambda seconds: None)
+
+
+def doubts_about_the_log(survey):
+    return [each.message for each in diagnose(survey, RecoverOptions()).findings if "etcd's log" in each.message]
+
+
+@pytest.mark.parametrize(
+    ("log", "flag", "reason"),
+    [
+        (failed(1, "configured logging driver does not support reading"), "", "does not support reading"),
+        ("2025-12-31T23:00:00.0Z end of the log\n", "", "no line since etcd's last start"),
+        ("", "", "no line since etcd's last start"),
+        ("2026-01-01T00:00:01.0Z end of the log\n", "--log-outputs=/var/log/etcd.log", "logs to /var/log/etcd.log"),
+    ],
+)
+def test_a_log_that_does_not_cover_the_running_etcd_is_unknown(log, flag, reason):
+    [doubt] = doubts_about_the_log(surveyed(flag, recent_log=log))
+    assert reason in doubt
+
+
+def test_a_quiet_log_and_that_of_an_etcd_that_has_just_started_are_known():
+    assert doubts_about_the_log(surveyed(recent_log="2026-01-01T00:00:01.0Z end of the log\n")) == []
+    assert doubts_about_the_log(surveyed(started=now(), recent_log="")) == []
+
+
+@pytest.mark.parametrize(
+    ("advertised", "present", "reached", "lost"),
+    [
+        ("10.0.0.9", "10.0.0.1", "nowhere", ("10.0.0.9",)),
+        pytest.param("10.0.0.9", "10.0.0.1", "", (), id="a-nat-answers"),
+        pytest.param("10.0.0.9", "10.0.0.1 10.0.0.9", "nowhere", (), id="a-second-address"),
+        pytest.param("10.0.0.9", "", "nowhere", (), id="addresses-unknown"),
+        pytest.param("10.0.0.1", "192.168.0.1", "nowhere", (), id="ssh-has-reached-it-there"),
+    ],
+)
+def test_a_peer_address_is_lost_only_if_the_host_neither_has_nor_reaches_it(advertised, present, reached, lost):
+    flag = f"--initial-advertise-peer-urls=https://{advertised}:2380"
+    assert surveyed(flag, local_addresses=present, own_address=reached).nodes[0].lost_peer_addresses == lost
+
+
+@pytest.mark.parametrize(
+    ("settings", "missing"),
+    [
+        ({"user": "no-such-user"}, "no-such-user"),
+        ({"user": "nobody"}, ""),
+        ({"user": "1717"}, None),
+        ({"user": "no-such-user", "settings": "[Service]\nDynamicUser=yes\n"}, None),
+    ],
+)
+def test_a_service_needs_its_user_unless_systemd_makes_one(settings, missing):
+    instance = replace(make_container(1, 3), state="exited", spec=UnitSpec("etcd", ("etcd",), **settings))
+    probe = _hosts.missing_user(instance)
+    assert (probe and answer(probe)) == missing
+
+
+LOST = 'E0101 12:00:00.000000 7 controllermanager.go:304] "leaderelection lost"'
+EXITED = "k3s.service: Main process exited, code=exited, status=1/FAILURE"
+KILLED = "k3s.service: Main process exited, code=killed, status=9/KILL"
+
+
+@pytest.mark.parametrize("shell", EACH_SHELL)
+@pytest.mark.parametrize(
+    ("journal", "ended"),
+    [
+        ([KILLED, LOST, "I0101 more", EXITED, "E0101 12:00:09.000000 8 of the next start"], (1, LOST)),
+        ([LOST, EXITED, EXITED], (1, "")),
+        ([LOST, EXITED, KILLED], (0, "")),
+        ([], (0, "")),
+    ],
+)
+def test_systemd_tells_an_exit_from_a_kill(shell, journal, ended, tmp_path):
+    program(tmp_path, "journalctl", "\n".join(["cat <<'END'", *journal, "END"]))
+    assert answer(_stops.last_exit("k3s"), shell, tmp_path) == ended
+
+
+@pytest.mark.parametrize("shell", EACH_SHELL)
+@pytest.mark.parametrize(("sandboxes", "systemd"), [("a1 b2", "false"), ("a1", "true")])
+def test_a_replaced_sandbox_and_differing_cgroup_drivers_are_read(shell, sandboxes, systemd, tmp_path, monkeypatch):
+    (config := tmp_path / "config.yaml").write_text("# cgroupDriver: cgroupfs\ncgroupDriver: systemd\n")
+    monkeypatch.setattr(pods, "_SETTINGS", str(config))
+    info = '"io.kubernetes.pod.uid": "77",'
+    program(
+        tmp_path,
+        "ctr",
+        f"case $* in *sandbox*77*) printf '%s\\n' {sandboxes} ;; *info*) echo '{info}' ;; *) echo c3 ;; esac",
+    )
+    program(tmp_path, "containerd", f"echo '  SystemdCgroup = {systemd}'")
+    drivers = (("/etc/containerd/config.toml", "cgroupfs"), (str(config), "systemd"))
+    expected = _stops.PodStops(True, drivers) if systemd == "false" else _stops.PodStops(False, ())
+    assert answer(_stops.pod_stops(), shell, tmp_path) == expected
