@@ -12,6 +12,8 @@ from pathlib import Path
 from typing import Any
 
 from fleetrecover.commands import (
+    _hosts,
+    _stops,
     actions,
     activity,
     bump,
@@ -203,6 +205,9 @@ def _evidence() -> Iterator[Made]:
     yield "with_last_cleaned_run", symptoms.with_last_cleaned_run(log)
     yield "flush_times", symptoms.flush_times("https://127.0.0.1:2379", files)
     yield "stoppers", symptoms.stoppers()
+    yield "last_exit", _stops.last_exit("k3s")
+    yield "pod_stops", _stops.pod_stops()
+    yield "leads_nowhere", _hosts.leads_nowhere("10.0.0.9", 2380)
     yield "foreign_files", symptoms.foreign_files("etcd", [SHELL_ODD], ["/key.pem"])
     for odd, wal in (("", ""), (" wal apart", "/fast/wal")):
         yield f"kept_files{odd}", evidence.kept_files("/d/member", wal)
