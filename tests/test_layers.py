@@ -337,6 +337,7 @@ MAY_NAME_DOCKER = {
     "etcd": "`docker-init`, one of the programs that start another",
     "lab": "its hosts run a real Docker",
     "records.redact": "words that identify nobody",
+    "util._secrets": "words that are not masked, even as a password",
     "cli.subcommands": "help texts, which are written before an inventory is read",
     "cli.params": "the same",
     "tasks": "the same",

@@ -35,6 +35,14 @@ def _passwords(definition: Definition) -> set[str]:
     return _passwords_of(as_container(definition) if isinstance(definition, UnitSpec) else definition)
 
 
+def _names_a_user(definition: Definition) -> bool:
+    """Return whether a definition, or its image, runs etcd as another user than root."""
+    user = definition.user
+    if not user and isinstance(definition, ContainerSpec) and definition.from_image is not None:
+        user = definition.from_image.user
+    return user.partition(":")[0] not in ("", "0", "root")
+
+
 def _container_without_secrets(spec: ContainerSpec) -> tuple[ContainerSpec, tuple[str, ...]]:
     hidden = masked(spec)
     omitted: list[str] = []

@@ -53,7 +53,7 @@ def test_clean_needs_no_option_after_clients_have_deleted_the_backups_keys(fleet
     if command == "restore":
         saved = tool.run("snapshot", "save", "before")
         assert saved.code == 0, saved.err
-        ran = tool.run("snapshot", "restore", "before", *yes)
+        ran = tool.run("snapshot", "restore", "before", "--replace-living", *yes)
     elif command == "repair":
         lab.shell("etcd3", "docker stop etcd; rm /var/lib/etcd/member/wal/*.wal")
         ran = tool.run("recover", *yes)

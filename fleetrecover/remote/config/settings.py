@@ -212,7 +212,7 @@ class TargetResolver:
         )
         command = found.one("proxycommand") if jump is None else None
         if command:
-            from fleetrecover.docker.argv import _passwords_in  # noqa: PLC0415 - rarely needed
+            from fleetrecover.runtime import _passwords_in  # noqa: PLC0415 - rarely needed
 
             remember(*_passwords_in(tokens.command(command)))  # its shell may quote it in an error
         timeout = self.fleet.ssh.connect_timeout
