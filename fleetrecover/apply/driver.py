@@ -23,10 +23,12 @@ from typing import IO, Any, TypeVar
 from fleetrecover import limits
 from fleetrecover import steps as s
 from fleetrecover._compat import keep_old_names
+from fleetrecover.apply._lost_hosts import LostHosts
 from fleetrecover.apply.events import Events
 from fleetrecover.apply.seed_source import SeedSource
+from fleetrecover.cluster.declared_dead import SSH_RESPONDED
 from fleetrecover.cluster.instances import named_container, own_name, own_of
-from fleetrecover.commands import actions, codes, probes, units
+from fleetrecover.commands import actions, codes, evidence, probes, units
 from fleetrecover.commands.base import LOST_HOLD, MAY_RUN_STILL, TIMED_OUT, Action, Probe, busy_with
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.paths import RunPaths
@@ -45,7 +47,7 @@ from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import WAIT_LONGER, Command, Host, Result, Transport
 from fleetrecover.records.journal import Journal
 from fleetrecover.records.results import StepResult
-from fleetrecover.remote import FENCE_POLICY, RECONNECT_POLICY, Policy, fan_out
+from fleetrecover.remote import FENCE_POLICY, RECONNECT_POLICY, Policy, fan_out, look_at
 from fleetrecover.runtime import Runtime, runtime_of
 from fleetrecover.survey.reader import NodeReader, ReadCache
 from fleetrecover.survey.wal import read_remote_log
@@ -84,6 +86,8 @@ class Driver:
     refusals: Mapping[int, str] = field(default_factory=lambda: REFUSALS, kw_only=True)
     memory: ReadCache = field(default_factory=ReadCache, kw_only=True)
     undoable: bool = field(default=True, init=False)  # whether an error may offer `undo`
+    is_expendable: Callable[[str], bool] | None = field(default=None, init=False)  # as in `LostHosts`
+    dead: tuple[str, ...] = field(default=(), init=False)  # the hosts that must still be silent when an etcd starts
 
     # --- stages and steps ---
 
@@ -181,10 +185,22 @@ class Driver:
 
     def do(self, step: s.Step) -> str | None:
         """Run a step with the handler of its class, or of the nearest base class that has one."""
+        if isinstance(step, s.StartOriginal | s.StartRebuilt | s.StartNew):
+            self._require_dead_silent()
         for kind in type(step).__mro__:
             if kind in self.handlers:
                 return self.handlers[kind](self, step)
         raise FleetRecoverError(_("{node}: this step has no handler: {step}", node=step.node, step=step.words))
+
+    def _require_dead_silent(self) -> None:
+        """Look at the dead hosts once more before the first start. They could be serving their own data by now."""
+        hosts = map(self.host, self.dead)
+        for name, answer in look_at(
+            hosts, lambda host: self.transport.batch(host, [evidence.local_addresses().command])
+        ).items():
+            if not isinstance(answer, RemoteError) or answer.kind in SSH_RESPONDED:
+                raise RemoteError(name, _("it was declared dead, but responds now, so no member was started"))
+        self.dead = ()
 
     # --- services for handlers ---
 
@@ -211,8 +227,27 @@ class Driver:
 
     @property
     def reconnect(self) -> Policy:
-        """The policy that waits for a lost node, long enough for a reboot."""
-        return RECONNECT_POLICY.stretched(self.survey.fleet.ssh.stretch).with_sleep(self.sleep, self.clock)
+        """The policy for one wait for a lost node: long enough for a reboot, unless the run can do without the node."""
+        policy = RECONNECT_POLICY.stretched(self.survey.fleet.ssh.stretch).with_sleep(self.sleep, self.clock)
+        lost = self._lost_hosts()
+
+        def retry_on(error: BaseException) -> bool:
+            return isinstance(error, RemoteError) and policy.retry_on(error) and lost.keeps_waiting(error)
+
+        return replace(policy, retry_on=retry_on)
+
+    def _lost_hosts(self) -> LostHosts:
+        patience = limits.RECONNECT.total * self.survey.fleet.ssh.stretch
+        return LostHosts(patience, self.clock, self.events.note, self._takes_writes, self.is_expendable)
+
+    def _takes_writes(self, without: str) -> bool:
+        """Return whether another member commits a request. See `apply._commits`."""
+        hosts = [
+            node.host
+            for node in self.survey.nodes
+            if node.accessible and node.name != without and self.can_ask(node.name)
+        ]
+        return () in look_at(hosts, lambda host: self.try_read(host.name, self.ctl(host.name).alarms())).values()
 
     def read(self, node: str, probe: Probe[T]) -> T:
         """Run one probe, with retries if the connection fails."""
@@ -359,12 +394,7 @@ class Driver:
         """Journal and report that a command's outcome is unknown and that the node will be checked."""
         self.journal.write("unknown", node=step.node, name=name, error=error.message)
         self.events.note(
-            _(
-                "{node}: {reason}; re-checking the node before continuing (timeout {total:.0f} s)",
-                node=step.node,
-                reason=error.reason,
-                total=self.reconnect.tries.total,
-            )
+            _("{node}: {reason}; re-checking the node before continuing", node=step.node, reason=error.reason)
         )
 
     def unhindered(self, step: s.Step, result: Result, attempt: Callable[[], Result]) -> Result:

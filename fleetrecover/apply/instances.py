@@ -9,7 +9,7 @@ from fleetrecover import steps as s
 from fleetrecover.apply.driver import Driver, scrubbed
 from fleetrecover.commands.base import Action
 from fleetrecover.diagnosis.advice import on_host
-from fleetrecover.errors import Unsupported
+from fleetrecover.errors import FormatError, RemoteError, Unsupported, without_host
 from fleetrecover.etcd.output import FATAL, STACK_LINES, LogRecord, last_records, plain_line
 from fleetrecover.facts import Definition
 from fleetrecover.language import _, formatted, joined
@@ -24,6 +24,15 @@ _GRAVE = re.compile(FATAL.pattern + r'|"level":"error"|(?:^|\s)E \||no such file
 def instance_state(driver: Driver, node: str, name: str) -> InstanceState | None:
     """Return an instance's current state; None if it does not exist or cannot be queried."""
     return driver.try_read(node, driver.rt(node).state(name))
+
+
+def _status(driver: Driver, node: str, name: str) -> str:
+    """Return an instance's state for a message. One that could not be queried is not gone."""
+    try:
+        state = driver.reader(node, waits=False).read(driver.rt(node).state(name))
+    except (FormatError, RemoteError) as error:
+        return _("in an unknown state ({reason})", reason=without_host(node, error.message))
+    return state.status if state else "gone"
 
 
 def ssh_command(driver: Driver, node: str, command: str) -> str:
@@ -44,10 +53,9 @@ def last_lines(driver: Driver, node: str, container: str) -> list[str]:
 
 def describe_instance(driver: Driver, node: str, container: str) -> str:
     """Describe a container for an error message: its state, and its fatal log line or else its last five lines."""
-    state, lines = instance_state(driver, node, container), last_lines(driver, node, container)
+    status, lines = _status(driver, node, container), last_lines(driver, node, container)
     fatal = [line for line in lines if FATAL.search(line)]
     log_excerpt = plain_line(fatal[-1]) if fatal else "\n".join(lines[-5:]).strip()[-600:]
-    status = state.status if state else "gone"
     return _(
         "{noun} {container} is {status}; last log output: {details}",
         noun=driver.rt(node).hand.noun,
@@ -60,8 +68,7 @@ def describe_instance(driver: Driver, node: str, container: str) -> str:
 def describe_member(driver: Driver, node: str) -> str:
     """Describe a started member: its state, the likely cause and its last log lines, each prefixed with the node name."""
     container = driver.container(node)
-    state, lines = instance_state(driver, node, container), last_lines(driver, node, container)
-    status = state.status if state else "gone"
+    status, lines = _status(driver, node, container), last_lines(driver, node, container)
     reason, rest = reason_of(lines)
     parts = [
         _("{noun} {container} is {status}", noun=driver.rt(node).hand.noun, container=container, status=status)

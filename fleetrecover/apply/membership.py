@@ -11,6 +11,7 @@ from typing import Any
 from fleetrecover import limits
 from fleetrecover import steps as s
 from fleetrecover._compat import keep_old_names
+from fleetrecover.apply._peer_port import require_peer_port
 from fleetrecover.apply.driver import Driver, member_with
 from fleetrecover.apply.instances import describe_instance, instance_state, launch
 from fleetrecover.apply.waiting import failure_check, wait, wait_healthy
@@ -202,6 +203,8 @@ def add_member(driver: Driver, step: s.AddMember) -> str:
         refuse_other(driver, step, there)
         return _("already a member ({existing_id:x})", existing_id=there.id)
 
+    require_peer_port(driver, step)
+
     def there_now() -> bool:
         return driver.member_at(step.leader, step.peer_urls) is not None
 
@@ -273,6 +276,7 @@ def is_joining(driver: Driver, step: s.Join) -> bool:
 
 def await_joined(driver: Driver, step: s.Join, me: Member) -> None:
     """Wait until the joiner has written a WAL in which it is a member."""
+    check = failure_check(driver, step.node, step.name)
 
     def started() -> bool | None:
         state = instance_state(driver, step.node, step.name)
@@ -282,6 +286,9 @@ def await_joined(driver: Driver, step: s.Join, me: Member) -> None:
                 _("the joining etcd exited: {instance}", instance=describe_instance(driver, step.node, step.name)),
                 exit_code=1,
             )
+        if state is None or not state.running:
+            check()  # its host may be lost, or its supervisor may keep restarting it
+            return None
         return has_own_log(driver, step, me) or None
 
     wait(
@@ -302,7 +309,7 @@ def has_own_log(driver: Driver, step: s.Join, me: Member) -> bool:
 
     etcd itself reports this much later, only after the member has published its name.
     """
-    reader, member = driver.reader(step.node), f"{step.data}/member"
+    reader, member = driver.reader(step.node, waits=False), f"{step.data}/member"
     try:
         log = read_remote_log(reader, reader.read(probes.member_files(member, step.paths.wal)))
     except (FormatError, RemoteError):

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 
 from fleetrecover import limits
 from fleetrecover import steps as s
+from fleetrecover.apply._start_watch import StartWatch
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.instances import (
     describe_instance,
@@ -16,7 +17,7 @@ from fleetrecover.apply.instances import (
     remove_ours,
     ssh_command,
 )
-from fleetrecover.apply.waiting import call_election, first_healthy, has_failed, wait, wait_healthy
+from fleetrecover.apply.waiting import call_election, first_healthy, wait, wait_healthy
 from fleetrecover.cluster.members import quorum
 from fleetrecover.commands import units
 from fleetrecover.commands.evidence import ports
@@ -95,7 +96,8 @@ def await_quorum(driver: Driver, step: s.AwaitQuorum) -> str:
     """Wait until the started members have elected a leader."""
     called = step.candidate is not None and call_election(driver, step, step.candidate)
     serves = first_healthy(driver, step.nodes, likely=step.node if called else "")
-    watched = [has_failed(driver, node, driver.container(node)) for node in step.nodes]
+    watches = {node: StartWatch(driver, node, driver.container(node)) for node in step.nodes}
+    failures: dict[str, WaitTimeout] = {}
 
     def describe() -> str:
         return _("status of each member:\n") + joined("\n", (describe_member(driver, node) for node in step.nodes))
@@ -103,7 +105,9 @@ def await_quorum(driver: Driver, step: s.AwaitQuorum) -> str:
     def has_quorum() -> bool:
         if serves():
             return True
-        if len(watched) - sum(failed() for failed in watched) < quorum(len(watched)):
+        failures.clear()
+        failures.update({node: error for node, watch in watches.items() if (error := watch.failure()) is not None})
+        if len(watches) - len(failures) < quorum(len(watches)):
             raise WaitTimeout(
                 step.node,
                 _("too few of {nodes} stay up for a quorum; {state}", nodes=", ".join(step.nodes), state=describe()),
@@ -122,21 +126,41 @@ def await_quorum(driver: Driver, step: s.AwaitQuorum) -> str:
             describe=describe,
         )
     except WaitTimeout as error:
-        logs = ssh_command(driver, step.node, driver.rt(step.node).hand.logs(driver.container(step.node)))
-        hint = _(
-            "fix the errors that the members report (`{logs}` shows a log), then run the same command again", logs=logs
-        )
-        if step.else_reset:
-            hint += _("; or reset one of them: --survivor NAME")
-        if silent := _silent_peer_ports(driver, step.nodes):
-            hint = _(
-                "the members cannot connect to each other at {addresses}. Allow these in the firewalls between the "
-                "hosts, then run the same command again",
-                addresses=", ".join(silent),
-            )
-        raise WaitTimeout(error.host, error.reason, hint=hint) from error
+        raise _no_leader(driver, step, error, failures) from error
     driver.moments.setdefault("writable", driver.clock())
     return _("leader elected (election triggered)") if called else _("leader elected")
+
+
+def _no_leader(
+    driver: Driver, step: s.AwaitQuorum, timeout: WaitTimeout, failures: Mapping[str, WaitTimeout]
+) -> WaitTimeout:
+    """Return the error of a wait for a leader. Its `failures` and its advice are about the members that have failed."""
+    host = next(iter(failures), step.node)
+    logs = ssh_command(driver, host, driver.rt(host).hand.logs(driver.container(host)))
+    hint = _(
+        "fix the errors that the members report (`{logs}` shows a log), then run the same command again", logs=logs
+    )
+    if step.else_reset:
+        hint += _("; or reset one of them: --survivor NAME")
+    if silent := _silent_peer_ports(driver, step.nodes):
+        hint = _(
+            "the members cannot connect to each other at {addresses}. Allow these in the firewalls between the "
+            "hosts, then run the same command again",
+            addresses=", ".join(silent),
+        )
+    if step.nodes == (host,):
+        return WaitTimeout(host, failures.get(host, timeout).reason, hint=hint)
+    # Members that all run and elect nobody cannot talk to each other. Only the one that has the data is needed.
+    causes = failures or {node: _without_leader(driver, node, silent) for node in step.nodes if node != step.node}
+    return WaitTimeout(host, timeout.reason, hint=hint).after(causes)
+
+
+def _without_leader(driver: Driver, node: str, silent: Sequence[str]) -> WaitTimeout:
+    if silent:
+        return WaitTimeout(node, _("no leader, and no connection to {addresses}", addresses=", ".join(silent)))
+    return WaitTimeout(
+        node, _("no leader: {instance}", instance=describe_instance(driver, node, driver.container(node)))
+    )
 
 
 def _silent_peer_ports(driver: Driver, names: Sequence[str]) -> list[str]:

@@ -7,14 +7,14 @@ from typing import Any, TypeVar
 
 from fleetrecover import limits
 from fleetrecover import steps as s
+from fleetrecover.apply._start_watch import StartWatch
 from fleetrecover.apply.driver import Driver
-from fleetrecover.apply.instances import describe_instance, instance_state, last_log_records, ssh_command
+from fleetrecover.apply.instances import describe_instance, ssh_command
 from fleetrecover.commands import activity, election
 from fleetrecover.commands.election import ElectionCandidate
 from fleetrecover.errors import FormatError, RemoteError
-from fleetrecover.etcd.output import LogLevel, LogRecord
 from fleetrecover.language import _, formatted
-from fleetrecover.remote import WaitTimeout, look_at, wait_until
+from fleetrecover.remote import RECONNECT_POLICY, look_at, wait_until
 
 T = TypeVar("T")
 
@@ -46,7 +46,7 @@ def wait(driver: Driver, probe: Callable[[], T | None], *, what: str, timeout: f
         try:
             is_working = driver.reader(host, waits=False).read(activity.etcd_is_working())
         except RemoteError as error:
-            return driver.reconnect.retry_on(error) and elapsed < driver.reconnect.tries.total
+            return RECONNECT_POLICY.retry_on(error) and elapsed < driver.reconnect.tries.total
         return is_working and elapsed < limits.for_bytes(size, 0)
 
     def tell(seen: str) -> None:
@@ -130,45 +130,17 @@ def wait_healthy(driver: Driver, node: str, container: str) -> None:
 
 
 def has_failed(driver: Driver, node: str, container: str) -> Callable[[], bool]:
-    """Return a poll function that says whether a newly started etcd has exited for good or is crash-looping.
-
-    One probe is not enough: a unit or kubelet starts etcd with a delay, and until then the state and log are the old
-    ones.
-    """
-    crashes: set[tuple[LogRecord, ...]] = set()
-    exited_at: float | None = None
-
-    def failed() -> bool:
-        nonlocal exited_at
-        state = instance_state(driver, node, container)
-        if state is None or not (state.ended or state.status == "restarting"):
-            exited_at = None
-            return False
-        records = last_log_records(driver, node, container)
-        fatal = any(record.level is LogLevel.FATAL for record in records)
-        if fatal:
-            crashes.add(tuple(records))
-        if not state.ended:
-            exited_at = None
-        elif exited_at is None:
-            exited_at = driver.clock()
-        grace = limits.CRASHED if fatal else limits.SOON
-        return len(crashes) >= limits.CRASHES or (exited_at is not None and driver.clock() - exited_at >= grace)
-
-    return failed
+    """Return a poll function that says whether a newly started etcd has exited for good, is crash-looping or is lost."""
+    watch = StartWatch(driver, node, container)
+    return lambda: watch.failure() is not None
 
 
 def failure_check(driver: Driver, node: str, container: str) -> Callable[[], None]:
     """Return a check for each round of a wait. It raises WaitTimeout once that etcd `has_failed`."""
-    failed = has_failed(driver, node, container)
+    watch = StartWatch(driver, node, container)
 
     def check() -> None:
-        if failed():
-            logs = ssh_command(driver, node, driver.rt(node).hand.logs(container))
-            raise WaitTimeout(
-                node,
-                _("etcd keeps exiting: {instance}", instance=describe_instance(driver, node, container)),
-                hint=_("fix the cause (`{logs}` shows the log), then run the same command again", logs=logs),
-            )
+        if (failure := watch.failure()) is not None:
+            raise failure
 
     return check

@@ -113,7 +113,7 @@ class _Recover(Flow[Planned, RecoveryReport]):
 
     def confirm(self, seen: Observation[Planned]) -> None:
         diagnosis, plan = seen.plan
-        self.env.confirm(seen.survey, diagnosis, replace(plan, lost_objects=seen.losses))
+        self.env.confirm(seen.survey, diagnosis, replace(plan, lost_objects=seen.losses, exact=self.saved is not None))
 
     def compare(self, agreed: Observation[Planned], fresh: Observation[Planned]) -> None:
         __, agreed_plan = agreed.plan
@@ -134,7 +134,7 @@ class _Recover(Flow[Planned, RecoveryReport]):
 
     def work(self, seen: Observation[Planned], grip: RunHandle) -> RecoveryReport:
         diagnosis, plan = seen.plan
-        run = RecoveryRun(self.env, self.options, grip)
+        run = RecoveryRun(self.env, self.options, grip, exact=self.saved is not None)
         report = run.execute(seen.survey, diagnosis, plan)
         return replace(report, losses=seen.losses or run.losses, loss_window=diagnosis.loss_window(seen.survey))
 

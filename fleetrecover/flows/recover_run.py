@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 
 from fleetrecover import limits
 from fleetrecover.apply.distributions import provide_binaries
-from fleetrecover.apply.driver import Driver
+from fleetrecover.apply.driver import Driver, stopped
 from fleetrecover.apply.handlers import RECOVER
 from fleetrecover.apply.membership import remove_failed_learner
 from fleetrecover.apply.start import is_remade, let_go
@@ -15,6 +15,7 @@ from fleetrecover.checks.kubernetes import with_kubernetes
 from fleetrecover.cluster.histories import SeenRevision
 from fleetrecover.cluster.interrupted import close_stale
 from fleetrecover.cluster.losses import Losses
+from fleetrecover.cluster.members import live_seats, voting
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.kubernetes import judge_kubernetes
@@ -26,14 +27,27 @@ from fleetrecover.errors import (
     Refused,
     StoppedPartWay,
     Undetermined,
+    Unreachable,
+    without_host,
 )
 from fleetrecover.facts import RESEED, NodeFacts, Proof, Survey, settle
+from fleetrecover.flows._leave_out import LeftOut, has_passed, later_run_note, own_errors
 from fleetrecover.flows.losses import losses_of_choice
 from fleetrecover.flows.observe import RecoverEnvironment, look
 from fleetrecover.flows.salvage import assemble
-from fleetrecover.flows.session import RunHandle
+from fleetrecover.flows.session import RunHandle, new_run
 from fleetrecover.language import _, formatted
 from fleetrecover.language.message import paragraphs
+from fleetrecover.planning._failed_hosts import (
+    Attempt,
+    Failures,
+    await_unhealthy,
+    can_do_without,
+    could_form_quorum,
+    failed_hosts,
+    forgetful_hosts,
+    writable_members,
+)
 from fleetrecover.planning.agreement import check_agreement, check_caught_up
 from fleetrecover.planning.alarms import stale_clients_warning
 from fleetrecover.planning.conclusion import (
@@ -44,15 +58,14 @@ from fleetrecover.planning.conclusion import (
 )
 from fleetrecover.planning.ending import remaining_work
 from fleetrecover.planning.plan import Plan
-from fleetrecover.planning.repair import has_forgotten_entries
 from fleetrecover.planning.units import HOLD
 from fleetrecover.records.results import RecoveryReport, StepResult
-from fleetrecover.remote import RECONNECT_POLICY
-from fleetrecover.steps import AssemblePair, DisarmAlarm, FinishRun, FreeSpace, Stage, Step
+from fleetrecover.steps import AddMember, Adopt, AdoptSeed, AssemblePair, DisarmAlarm, FinishRun, FreeSpace, Stage, Step
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kubernetes import await_servers, query_control_plane
 from fleetrecover.survey.verify import foretell, reads_all, verify
 from fleetrecover.survivor.choice import Choice
+from fleetrecover.util.text import by_host
 
 
 def _apply_fence(driver: Driver, fence: Stage, given_up: Sequence[str], serving_survivor: str | None) -> None:
@@ -66,10 +79,16 @@ def _apply_fence(driver: Driver, fence: Stage, given_up: Sequence[str], serving_
         (_("Stop the survivor"), hosts & {serving_survivor}),
         (_("Stop the side that is given up"), set(given_up)),
     )
-    for title, stopped in turns:
-        stage = fence.without(hosts - stopped)
+    for title, stopping in turns:
+        stage = fence.without(hosts - stopping)
         if stage is not None:
             driver.stage(replace(stage, title=title))
+
+
+def _as_confirmed(options: RecoverOptions, plan: Plan) -> RecoverOptions:
+    """Return the options with which a new plan keeps the remedy and the bump of this one."""
+    bump = plan.revision.bump if plan.revision is not None else 0
+    return replace(options, confirmed_remedy=plan.remedy, confirmed_bump=bump)
 
 
 @dataclass
@@ -88,14 +107,54 @@ class RecoveryRun:
     second_cluster: tuple[str, ...] = ()  # as in the first plan, which still knows the old members
     warning: str = ""  # for the clients of members whose content is replaced
     losses: Losses | None = None  # of a replacement that was confirmed during the run
+    exact: bool = field(default=False, kw_only=True)  # it runs a saved plan, and never deviates from it
+
+    def __post_init__(self) -> None:
+        self._left_out = LeftOut(self.env, self._driver)
+        self._attempt: Attempt | None = None  # the current one
+        self._confirmed: Attempt | None = None  # the first, as it was before any host failed
+        self._retried: set[str] = set()
+        self._later_runs: list[str] = []  # those that have rebuilt the cluster again, after a host had failed
 
     def execute(self, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> RecoveryReport:
-        """Apply the confirmed plan, repair what remains, and verify the result."""
+        """Apply the confirmed plan, repair what remains, and verify the result. A host that fails is left out."""
         self.prepare(survey, plan)
         begun = self.env.clock()
         self.highest = best_seen(survey, diagnosis, self.options)
         causes = [each for each in diagnosis.findings if each.code in INCURABLE and each.waits]
-        choice = diagnosis.choice
+        attempt = self._confirmed = Attempt(survey, diagnosis, plan)
+        while True:
+            try:
+                report = self._complete(attempt, begun)
+                break
+            except StoppedPartWay as error:
+                # A survey during the run is undetermined if it has lost a voter.
+                has_cause = error.failures or isinstance(error.__cause__, Undetermined)
+                following = self._plan_after({**self.failures, **error.failures}) if has_cause else None
+                if following is None:
+                    raise
+                attempt = following
+        if causes and report.outcome == "recovered":
+            report = _with_causes(report, causes)
+        if self.warning:
+            report = replace(report, next=paragraphs([self.warning, report.next]))
+        return report
+
+    def _complete(self, attempt: Attempt, begun: float) -> RecoveryReport:
+        survey, plan = self._apply_all(attempt)
+        choice = self._confirmed.diagnosis.choice if self._confirmed is not None else None
+        report = self.finish(survey, plan, choice, self.driver_for(survey, plan), begun)
+
+        # A member that was down could not be compared until now, and must not be left serving other content.
+        if report.judgement is not None and report.judgement.outliers and not self.failures and not self.exact:
+            survey, plan = self.repair(plan)
+            report = self.finish(survey, plan, choice, self.driver_for(survey, plan), begun)
+        return report
+
+    def _apply_all(self, attempt: Attempt) -> tuple[Survey, Plan]:
+        """Apply a plan and the repair that it leaves. Return the last plan that was applied, with its survey."""
+        self._attempt = attempt
+        survey, diagnosis, plan, choice = attempt.survey, attempt.diagnosis, attempt.plan, attempt.diagnosis.choice
 
         # Containers and logs keep changing until etcd is stopped, so the plan is made again after each of these stages.
         if plan.stage(HOLD) is not None:
@@ -109,26 +168,16 @@ class RecoveryRun:
             if serving_survivor is not None:
                 check_caught_up(survey, serving_survivor, plan.given_up)
             choice = diagnosis.choice or choice
+        self._attempt = Attempt(survey, replace(diagnosis, choice=choice), plan, is_fenced=True)
 
-        self.method = plan.method.name if plan.method else None
-        self.excluded = excluded(survey, diagnosis, plan)
-        self.second_cluster = plan.second_cluster
+        if attempt is self._confirmed:
+            self._confirmed, self.excluded = self._attempt, excluded(survey, diagnosis, plan)
+        self.method = self.method or (plan.method.name if plan.method else None)
+        self.second_cluster = self.second_cluster or plan.second_cluster
         self.apply(self.driver_for(survey, plan), plan)
         if self.leaves_repair(diagnosis, plan):
             survey, plan = self.repair(plan)
-        if self.failures and plan.remedy is Remedy.REPAIR:
-            survey, plan = self.repair_again(survey, plan)
-        report = self.finish(survey, plan, choice, self.driver_for(survey, plan), begun)
-
-        # A member that was down could not be compared until now, and must not be left serving other content.
-        if report.judgement is not None and report.judgement.outliers and not self.failures:
-            survey, plan = self.repair(plan)
-            report = self.finish(survey, plan, choice, self.driver_for(survey, plan), begun)
-        if causes and report.outcome == "recovered":
-            report = _with_causes(report, causes)
-        if self.warning:
-            report = replace(report, next=paragraphs([self.warning, report.next]))
-        return report
+        return self.repair_again(survey, plan) if self.failures else (survey, plan)
 
     def prepare(self, survey: Survey, plan: Plan) -> None:
         """Note whose clients must be warned, and give etcd's programs to the k3s servers that need them for this plan."""
@@ -140,6 +189,14 @@ class RecoveryRun:
     def repair(self, applied: Plan) -> tuple[Survey, Plan]:
         """Survey the cluster, which now has a quorum, and repair it. Return that survey and the last plan that was applied."""
         survey, diagnosis, plan = self.plan_again(applied)
+        before = self._attempt.survey if self._attempt is not None else survey
+        lost = _unreachable(
+            survey, [node.name for node in before.nodes if node.accessible and node.name not in self.failures]
+        )
+        if lost and not self.exact:
+            raise StoppedPartWay(by_host(lost)).after(
+                {name: Unreachable(name, without_host(name, why)) for name, why in lost.items()}
+            )
         if plan is None or plan.remedy not in (Remedy.REPAIR, Remedy.FINISH):
             return survey, applied
         if survey.same_content and any(node.damage for node in survey.healthy):
@@ -147,26 +204,99 @@ class RecoveryRun:
             self.losses = losses_of_choice(survey, self.env.transport, None, None)
             self.confirm_replacement(survey, diagnosis, plan)
         self.prepare(survey, plan)
+        self._attempt = Attempt(survey, diagnosis, plan)
         self.apply(self.driver_for(survey, plan), plan)
         return survey, plan
 
     def repair_again(self, survey: Survey, applied: Plan) -> tuple[Survey, Plan]:
-        """Do what a second run would, if that cures every failure. Return the last plan that was applied, with its survey."""
+        """Do what a second run would about the failures. Return the last plan that was applied, with its survey."""
+        following = self._plan_after(self.failures)
+        return (survey, applied) if following is None else self._apply_all(following)
+
+    def _plan_after(self, failures: Failures) -> Attempt | None:
+        """Return the plan with which the run continues after these failures; None if it must not do so unasked."""
+        current = self._attempt
+        if self.exact or current is None:
+            return None
+        seen, own = self._left_out.survey(), own_errors(failures)
+        if (
+            current.plan.remedy is Remedy.START
+        ):  # it has no survivor, so members that run and elect nobody are all alike
+            own = {name: error for name, error in own.items() if not seen.node(name).up}
+        failed = failed_hosts(current.survey, current.plan.steps, seen, own)
+
+        # A new plan cures some failures. A stopped member shows only at its start that it lacks entries.
+        suspects = failed or own
+        forgetful = forgetful_hosts(seen, suspects)
+        is_curable = all(name in forgetful or has_passed(seen, name, error) for name, error in suspects.items())
+        if suspects and is_curable and self._retried.isdisjoint(suspects):
+            self._retried.update(suspects)
+            self.options = replace(self.options, forgetful=self.options.forgetful | forgetful)
+            return self._plan_without(current, seen, {})
+
+        # Only a reseed that has installed its data has other members with the survivor's.
+        has_copies = (
+            current.plan.method is not None and current.plan.method.name == RESEED and not current.is_rebuilding(seen)
+        )
+        needs_survivor = current.survivor in failed and not has_copies and not writable_members(seen)
+        if not failed or needs_survivor or not can_do_without(seen, {*self._left_out.errors, *failed}):
+            return None
+        return self._plan_without(current, self._left_out.stop(seen, failed, current.plan.run), failed)
+
+    def _plan_without(self, current: Attempt, seen: Survey, failed: Failures) -> Attempt | None:
+        """Plan as `recover --dead` would for the `failed` hosts, and leave them out if that is safe."""
+        applied, options = current.plan, self.options
+        is_rebuilding = current.is_rebuilding(seen)
+        if options.survivor in failed:
+            options = replace(options, survivor=None)
+        if is_rebuilding and applied.method is not None:
+            options = replace(options, method=applied.method.name)
+        # No plan that is accepted here loses a write, so only the confirmed one may raise the revision.
+        if not (is_rebuilding and applied.revision is not None and applied.revision.bump):
+            options = replace(options, keep_revision=True, bump=0)
+        self.env.memory.along = ()
         try:
-            fresh, diagnosis, plan = look(self.env, self.options, run=applied.run)
+            if is_rebuilding:
+                survey, diagnosis, plan = self._look(_as_confirmed(options, applied), applied.run, failed)
+            else:
+                survey, diagnosis, plan = self._look(options, new_run(seen), failed)
         except (Undetermined, Refused):
-            return survey, applied  # the ending reports the failures, and this refusal
-        if plan is None or plan.remedy is not Remedy.REPAIR:
-            return survey, applied
-        # A stopped member shows only at its start that it lacks entries. Any other crash could hit a new member too.
-        have_forgotten = all(has_forgotten_entries(fresh.node(host)) for host in self.failures)
-        if not have_forgotten and not is_remade(self.failures):
-            return survey, applied
-        if set(plan.joins) - set(applied.joins):
-            self.confirm_replacement(fresh, diagnosis, plan)
+            return None  # the ending reports the failures
+        # Without a plan, the failed host was the only one with work left, and is no member.
+        plan = plan or replace(applied, remedy=Remedy.FINISH, stages=(), closing=None)
+        fresh = Attempt(survey, diagnosis, plan, is_fenced=is_rebuilding and current.is_fenced)
+        if not can_do_without(seen, {*self._left_out.errors, *failed}) or not current.keeps_every_write(seen, fresh):
+            return None
+        if applied.remedy is plan.remedy is Remedy.REPAIR and set(plan.joins) - set(applied.joins):
+            self.confirm_replacement(survey, diagnosis, plan)
+        if failed:
+            self._left_out.add(seen, failed, applied.run)
+        if plan.run != applied.run and plan.remedy is Remedy.RESET:
+            self._later_runs.append(plan.run)
+        self.options = options
         self.failures.clear()
-        self.apply(self.driver_for(fresh, plan), plan)
-        return fresh, plan
+        self.prepare(survey, plan)
+        return fresh
+
+    def _look(self, options: RecoverOptions, run: str, failed: Failures) -> tuple[Survey, Diagnosis, Plan | None]:
+        """Survey and plan without the hosts that are left out, and without the `failed` ones."""
+        env = self.env
+        if failed or self._left_out.errors:
+            env = replace(env, transport=self._left_out.transport(failed))
+        return look(env, self._left_out.options(options, failed), run=run)
+
+    def _is_expendable(self, host: str) -> bool:
+        """Return whether the run could probably continue without the host. `_plan_after` decides that."""
+        current = self._attempt
+        if self.exact or current is None or host == current.survivor:
+            return False
+        if current.survivor is None:
+            return any(node.name != host for node in current.survey.healthy)
+        installs = any(isinstance(step, Adopt | AdoptSeed) for step in current.plan.steps)
+        if not installs or any(each.ok and each.step in (Adopt.__name__, AdoptSeed.__name__) for each in self.outcomes):
+            return True  # the old members no longer count
+        present = [node.name for node in current.survey.nodes if node.accessible and node.name != host]
+        return not could_form_quorum(current.diagnosis.seats, present)
 
     def confirm_replacement(self, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
         """Ask again before replacing a member that the confirmed plan would have kept."""
@@ -182,11 +312,21 @@ class RecoveryRun:
         """Return whether the plan only restores the quorum, which promoting learners and adding members then need."""
         if plan.remedy is Remedy.START:
             return True
+        if plan.remedy is Remedy.RESET and self._left_out.errors:
+            return True  # it may have kept a failed member in the list
         has_learner = any(member.learner for member in diagnosis.seats)
-        return self.method == RESEED and (has_learner or bool(plan.joins))
+        return plan.method is not None and plan.method.name == RESEED and (has_learner or bool(plan.joins))
 
     def driver_for(self, survey: Survey, plan: Plan) -> Driver:
         """Return a driver for the plan that was made from this survey."""
+        driver = self._driver(survey)
+        driver.undoable = plan.undoable or plan.remedy is Remedy.START  # a start that fails leaves no quorum
+        if plan.remedy is Remedy.RESET:
+            failed = self._left_out.options(self.options).failed
+            driver.dead = tuple(name for name in plan.left_out if name in plan.dead and name not in failed)
+        return driver
+
+    def _driver(self, survey: Survey) -> Driver:
         driver = Driver(
             survey,
             self.env.transport,
@@ -199,7 +339,7 @@ class RecoveryRun:
             handlers={**RECOVER, AssemblePair: assemble},
             memory=self.env.memory,
         )
-        driver.undoable = plan.undoable or plan.remedy is Remedy.START  # a start that fails leaves no quorum
+        driver.is_expendable = self._is_expendable
         return driver
 
     def after_hold(self, driver: Driver, plan: Plan) -> tuple[Survey, Diagnosis, Plan]:
@@ -245,18 +385,20 @@ class RecoveryRun:
         self.env.memory.stopped()
         # The fence can make less seem enough: an instance that it created could be started, and a final WAL can complete
         # a proof. The run still does what was confirmed.
-        bump = plan.revision.bump if plan.revision is not None else 0
-        confirmed = replace(self.options, confirmed_remedy=plan.remedy, confirmed_bump=bump)
-        survey, diagnosis, fresh = replace(self, options=confirmed).plan_again(plan)
+        survey, diagnosis, fresh = self._plan_again(plan, _as_confirmed(self.options, plan))
         return survey, diagnosis, check_agreement(plan, agreed, fresh, diagnosis.choice)
 
     def plan_again(self, plan: Plan) -> tuple[Survey, Diagnosis, Plan | None]:
         """Survey and plan again during the run. A refusal becomes StoppedPartWay, because nodes have changed."""
-        # A host of the plan that is lost now may be rebooting. One that has failed was waited for already.
-        reconnect = RECONNECT_POLICY.stretched(self.env.fleet.ssh.stretch).with_sleep(self.env.sleep, self.env.clock)
-        self.env.memory.awaited = {step.node: reconnect for step in plan.steps if step.node not in self.failures}
+        return self._plan_again(plan, self.options)
+
+    def _plan_again(self, plan: Plan, options: RecoverOptions) -> tuple[Survey, Diagnosis, Plan | None]:
+        if self._attempt is not None:
+            # A host of the plan that is lost now may be rebooting. One that has failed was waited for already.
+            reconnect = self._driver(self._attempt.survey).reconnect
+            self.env.memory.awaited = {step.node: reconnect for step in plan.steps if step.node not in self.failures}
         try:
-            return look(self.env, self.options, run=plan.run)
+            return self._look(options, plan.run, {})
         except (Undetermined, Refused) as error:
             raise StoppedPartWay(
                 _(
@@ -275,11 +417,20 @@ class RecoveryRun:
             stage = self.without_failed_hosts(planned)
             if stage is None:
                 continue
+            if self.failures and any(isinstance(step, AddMember) for step in stage.steps):
+                self._require_voters(stage)
             failed = driver.stage(stage)
             self.failures.update(failed)
             if failed:
                 remove_failed_learner(driver, stage)
             self.writable = self.writable or driver.moments.get("writable")
+
+    def _require_voters(self, stage: Stage) -> None:
+        """Raise StoppedPartWay if the failures have cost the quorum or a voter, because etcd then takes no new member."""
+        seen = self._left_out.survey()
+        voters = {member.host for member in voting(live_seats(seen, seen.healthy))}
+        if not writable_members(seen) or any(name in voters and not seen.node(name).healthy for name in self.failures):
+            raise stopped(stage, next(iter(self.failures.values()))).after(self.failures)
 
     def without_failed_hosts(self, stage: Stage) -> Stage | None:
         """Return the part of a stage that can still run; None if there is none."""
@@ -312,7 +463,8 @@ class RecoveryRun:
     def finish(self, survey: Survey, plan: Plan, choice: Choice | None, driver: Driver, begun: float) -> RecoveryReport:
         """Verify the cluster, close the run if nothing remains to do, and return the report."""
         away = dict(plan.left_out)
-        for name, error in self.failures.items():
+        failed = self._left_out.errors
+        for name, error in (failed | self.failures).items():
             away[name] = error.message
         hosts = tuple(host.name for host in self.env.fleet.hosts if host.name not in away)
         seen, verification = self.verify_members(survey, plan, hosts, away)
@@ -328,16 +480,19 @@ class RecoveryRun:
                 outcome = "partial"
             else:
                 seen = as_closed(seen, plan.run)
+        if outcome == "recovered" and failed:
+            self._left_out.close(survey)
 
         # The exit code and the next command come from the conclusion of `diagnose`, so that the two never disagree.
         in_time = await_servers(seen, self.env.transport, self.env.sleep, self.env.clock)
         kubernetes = judge_kubernetes(seen, query_control_plane(seen, self.env.transport), just_recovered=in_time)
         conclusion = with_kubernetes(as_diagnosed(seen, self.options.dead), kubernetes)
         revisions = [each.revision for each in (proof, self.highest) if each is not None]
+        confirmed = self._confirmed.plan if self._confirmed is not None and (failed or self._later_runs) else plan
         return RecoveryReport(
-            run=plan.run,
+            run=confirmed.run,
             outcome=outcome,
-            remedy=plan.remedy,
+            remedy=confirmed.remedy,
             survivor=choice,
             revision_before=max(revisions, default=None),
             revision_after=verification.revision,
@@ -349,20 +504,25 @@ class RecoveryRun:
             failures=dict(self.failures),
             missing=conclusion.missing,
             hosts=len(seen.nodes),
+            outside=tuple(member.label for member in voting(live_seats(seen, seen.healthy)) if member.host is None),
             exit_code=_exit_code_after(conclusion) if outcome == "recovered" else 0,
             next=self.what_remains(survey, seen, plan, conclusion),
             method=self.method,
-            excluded=self.excluded,
-            revision=plan.revision,
-            dead=tuple(name for name in away if name in plan.dead),
+            excluded=(*(each for each in self.excluded if each.host not in failed), *_excluded(failed)),
+            revision=confirmed.revision,
+            dead=tuple(name for name in away if name in plan.dead and name not in failed),
             unreachable=(*lost, *(name for name in plan.postponed if not survey.node(name).accessible)),
         )
 
     def what_remains(self, survey: Survey, seen: Survey, plan: Plan, told: Conclusion) -> str:
         """Return what is left for the operator to do, or "". `survey` is the plan's, and `seen` the last one."""
         unable = {name: plan.left_out[name] for name in plan.unable}
-        if told.missing or unable or self.second_cluster:
-            return remaining_work(survey, seen, missing=told.missing, unable=unable, second_cluster=self.second_cluster)
+        failed = self._left_out.errors
+        if told.missing or unable or self.second_cluster or failed:
+            rest = remaining_work(
+                survey, seen, missing=told.missing, unable=unable, second_cluster=self.second_cluster, failed=failed
+            )
+            return paragraphs([*map(later_run_note, self._later_runs), rest])
         if told.verdict is Verdict.HEALTHY:
             return ""
         return formatted("{}. {}", told.diagnosis.why, told.next)
@@ -386,14 +546,25 @@ class RecoveryRun:
         """Verify the cluster, and retry a few times while it is settling, such as when a member has yet to publish
         itself.
         """
-        fleet, transport, memory = self.env.fleet, self.env.transport, self.env.memory
+        current, transport = self._attempt, self.env.transport
+        if current is not None:
+            transport = self._left_out.set_aside(current.survey)
+        fleet, memory = self.env.fleet, self.env.memory
         for attempt in range(limits.VERIFY_LOOKS):
             survey = take_survey(fleet, transport, logs=logs, memory=memory)
             seen, verification = verify(fleet, transport, wanted, survey, memory)
             if verification.ok or attempt == limits.VERIFY_LOOKS - 1:
                 break
+            if attempt == 1 and current is not None and not self.exact:
+                self._await_members(seen, wanted(seen).hosts, current.plan)
             self.env.sleep(limits.VERIFY_PAUSE)
         return seen, verification
+
+    def _await_members(self, seen: Survey, hosts: Sequence[str], plan: Plan) -> None:
+        """Wait for the members that are still unhealthy. Raises StoppedPartWay if one has failed."""
+        waiting = await_unhealthy(seen, hosts, plan.run)
+        if waiting is not None:
+            self.driver_for(seen, plan).stage(waiting)
 
 
 # --- the result ---
@@ -409,6 +580,10 @@ def _with_causes(report: RecoveryReport, causes: Sequence[Finding]) -> RecoveryR
         next=paragraphs([*remaining, rest]),
         cause_remains=True,
     )
+
+
+def _excluded(failed: Failures) -> list[Excluded]:
+    return [Excluded(name, "left-out", error.message) for name, error in failed.items()]
 
 
 def _unreachable(survey: Survey, hosts: Sequence[str]) -> dict[str, str]:

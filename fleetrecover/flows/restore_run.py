@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 
@@ -14,11 +14,14 @@ from fleetrecover.apply.handlers import RESTORE
 from fleetrecover.apply.restore import send_snapshot, trial_boot
 from fleetrecover.apply.start import let_go
 from fleetrecover.cluster.losses import Losses
+from fleetrecover.cluster.members import quorum
+from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.commands import probes
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.restore import restore_state
 from fleetrecover.diagnosis.advice import is_rke
+from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.kubernetes import KubernetesHealth, judge_kubernetes
 from fleetrecover.diagnosis.suggestions import recover_from
 from fleetrecover.diagnosis.verification import Expectation, Verification, expectation
@@ -26,17 +29,35 @@ from fleetrecover.errors import (
     CommandFailed,
     FleetRecoverError,
     FormatError,
+    Refused,
     RemoteError,
     StoppedPartWay,
+    Undetermined,
+    Unreachable,
 )
 from fleetrecover.facts import Proof, Survey
+from fleetrecover.flows._leave_out import LeftOut, later_run_note, own_errors
+from fleetrecover.flows.observe import RecoverEnvironment, look
+from fleetrecover.flows.recover_run import RecoveryRun
 from fleetrecover.flows.restore_planner import RestoreEnvironment, RestorePlanner
-from fleetrecover.flows.session import RunHandle
+from fleetrecover.flows.session import RunHandle, new_run
 from fleetrecover.language import _
+from fleetrecover.language.message import paragraphs
+from fleetrecover.model import Transport
+from fleetrecover.planning._failed_hosts import (
+    Failures,
+    await_leader,
+    await_unhealthy,
+    could_form_quorum,
+    failed_hosts,
+    has_every_write,
+    removing,
+)
 from fleetrecover.planning.ending import remaining_work
 from fleetrecover.planning.restore_inputs import RestorePlan
-from fleetrecover.planning.units import HOLD, TOUCHING
+from fleetrecover.planning.units import HOLD, RELEASE, TOUCHING
 from fleetrecover.records.results import StepResult
+from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kubernetes import await_servers, query_control_plane
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.verify import verify
@@ -77,7 +98,7 @@ def _test_snapshot(driver: Driver, step: s.TrialBoot, *, auth: bool) -> str:
         raise
 
 
-def _next(survey: Survey, seen: Survey, plan: RestorePlan) -> str:
+def _next(survey: Survey, seen: Survey, plan: RestorePlan, failed: Failures) -> str:
     """Return what to do about the former members. RKE still lists those that the inventory does not."""
     missing = (*plan.left_out, *plan.dropped) if is_rke(seen) else tuple(plan.left_out)
     if not missing:
@@ -86,8 +107,24 @@ def _next(survey: Survey, seen: Survey, plan: RestorePlan) -> str:
     # A dead host still has the old cluster's data, which `recover` gives up only for a named side.
     recover = recover_from(plan.targets[0])
     return remaining_work(
-        survey, seen, missing=missing, unable=unable, second_cluster=plan.second_cluster, recover=recover
+        survey, seen, missing=missing, unable=unable, second_cluster=plan.second_cluster, recover=recover, failed=failed
     )
+
+
+def _without(plan: RestorePlan, failed: Failures) -> RestorePlan:
+    """Return the plan as it has turned out, with the failed hosts left out."""
+    if not failed:
+        return plan
+    return replace(
+        plan,
+        targets=tuple(name for name in plan.targets if name not in failed),
+        left_out={**plan.left_out, **{name: error.message for name, error in failed.items()}},
+        closing=plan.closing.without(failed) if plan.closing is not None else None,
+    )
+
+
+def _unconfirmed(*__: object) -> None:
+    raise Refused(_("a restore replaces no member unasked"))
 
 
 @dataclass
@@ -99,6 +136,11 @@ class RestoreRun:
     grip: RunHandle
     outcomes: list[StepResult] = field(default_factory=list)
     failures: dict[str, FleetRecoverError] = field(default_factory=dict)
+
+    def __post_init__(self) -> None:
+        self._left_out = LeftOut(self.means, self.driver_for)
+        self._done: list[str] = []  # the names of the stages that are over
+        self._later_runs: list[str] = []
 
     def driver_for(self, survey: Survey) -> Driver:
         """Return a driver for the plan that was made from this survey."""
@@ -125,13 +167,17 @@ class RestoreRun:
         if held is not None:
             survey, plan = self.after_hold(self.driver_for(survey), held, plan)
         driver = self.driver_for(survey)
+        driver.dead = () if survey.healthy else plan.dead
+        driver.is_expendable = lambda host: self._may_drop(survey, plan, [host])
         self.apply(driver, plan, held)
         self.means.events.note(_("verifying the cluster"))
         trial = self.trial(survey, plan)
         seen, verification = self.verify(plan, trial)
+        plan = _without(plan, self._left_out.errors)
         whole = self.means.clock()
         if verification.ok and not self.failures and plan.closing is not None:
             self.failures.update(driver.close(plan.closing))
+            self._left_out.close(survey)
         closed = verification.ok and not self.failures
         writable = driver.moments.get("writable")
         in_time = await_servers(seen, self.means.transport, self.means.sleep, self.means.clock)
@@ -146,7 +192,7 @@ class RestoreRun:
             outcomes=tuple(self.outcomes),
             failures=dict(self.failures),
             kubernetes=judge_kubernetes(seen, query_control_plane(seen, self.means.transport), just_recovered=in_time),
-            next=_next(survey, seen, plan),
+            next=paragraphs([*map(later_run_note, self._later_runs), _next(survey, seen, plan, self._left_out.errors)]),
         )
 
     def after_hold(self, driver: Driver, held: s.Stage, plan: RestorePlan) -> tuple[Survey, RestorePlan]:
@@ -170,11 +216,124 @@ class RestoreRun:
             for stage in plan.stages:
                 if any(isinstance(step, (s.StopNeighbours, s.StopUnit, *TOUCHING)) for step in stage.steps):
                     held = None
-                self.failures.update(driver.stage(stage))
+                self._run_stage(driver, plan, stage)
+                self._done.append(stage.name)
         except Exception:
             if held is not None:
                 let_go(driver, held)
             raise
+
+    def _run_stage(self, driver: Driver, plan: RestorePlan, planned: s.Stage) -> None:
+        """Run a stage. A host that fails is left out if that is safe, and the stage is then completed without it."""
+        skipped = self._left_out.errors
+        if planned.name == "quorum" and skipped:
+            self._regain_quorum(driver, plan)
+            return
+        if planned.name.startswith("fence"):  # a host that is left out must not go on serving the old data
+            skipped = {name: error for name, error in skipped.items() if isinstance(error, Unreachable)}
+        stage = planned.without(skipped)
+        if stage is None:
+            return
+        try:
+            failed = driver.stage(stage)
+        except StoppedPartWay as error:
+            if not self._leave_out(driver.survey, plan, stage, error.failures):
+                raise
+            # The other lanes have ended, but the hosts of one lane come in turn.
+            if planned.name in ("quorum", RELEASE):
+                self._run_stage(driver, plan, planned)
+            return
+        if failed and (planned.name != "start" or not self._leave_out(driver.survey, plan, stage, failed)):
+            self.failures.update(failed)
+
+    def _may_drop(self, survey: Survey, plan: RestorePlan, absent: Collection[str]) -> bool:
+        """Return whether these hosts, which cannot be stopped, are too few for a quorum of the new or of the old members."""
+        if len(set(absent) & set(plan.targets)) >= quorum(len(plan.targets)) or len(plan.targets) == 1:
+            return False
+        if "switch" in self._done:
+            return True  # the old data is in the backups
+        present = [node.name for node in survey.nodes if node.accessible and node.name not in absent]
+        members = diagnose(survey, RecoverOptions(frozenset(plan.dead))).seats
+        return not members or not could_form_quorum(members, present)
+
+    def _leave_out(self, survey: Survey, plan: RestorePlan, stage: s.Stage, failures: Failures) -> bool:
+        """Leave out the hosts that have failed in a stage, and return whether that was safe."""
+        is_untested = plan.stage("prove") is not None and "prove" not in self._done
+        if (
+            not failures or is_untested or stage.name == "open"
+        ):  # nothing is stopped, and the fault may be the snapshot's
+            return False
+        seen = self._left_out.survey()
+        remaining = [name for name in plan.targets if name not in self._left_out.errors]
+        own = own_errors(failures)
+        # The old cluster keeps serving if one of its members cannot stage the snapshot.
+        steps = stage.steps if stage.name == "prepare" else plan.steps
+        failed = {name: error for name, error in failed_hosts(survey, steps, seen, own).items() if name in remaining}
+        absent = {name for name in plan.targets if not seen.node(name).accessible}
+        if stage.name.startswith("fence"):
+            absent |= failures.keys()
+        if not failed or failed.keys() >= set(remaining) or not self._may_drop(survey, plan, absent):
+            return False
+        if "switch" in self._done:
+            seen = self._left_out.stop(seen, failed, plan.run)
+        self._left_out.add(seen, failed, plan.run)
+        return True
+
+    def _regain_quorum(self, driver: Driver, plan: RestorePlan) -> None:
+        """Wait for a leader among the hosts that remain. If they are too few, recover from them as `recover` would."""
+        remaining = _without(plan, self._left_out.errors).targets
+        if len(remaining) < quorum(len(plan.targets)) and not self._later_runs:
+            self._recover(driver, plan, remaining)
+            return
+        waiting = await_leader(driver.survey, remaining, plan.run)
+        try:
+            driver.stage(waiting)
+        except StoppedPartWay as error:
+            if not self._leave_out(driver.survey, plan, waiting, error.failures):
+                raise
+            self._regain_quorum(driver, plan)
+
+    def _recover(self, driver: Driver, plan: RestorePlan, remaining: Sequence[str]) -> None:
+        """Finish this run on the remaining hosts, and rebuild the restored cluster from them in a new one."""
+        means, failed = self.means, self._left_out.errors
+        seen = self._left_out.stop(self._left_out.survey(), {}, plan.run)
+        # Clients can have written to the restored cluster only if a quorum of it was started.
+        started = {each.node for each in self.outcomes if each.step in (s.StartOriginal.__name__, s.StartNew.__name__)}
+        has_served = plan.resumed or len(started) >= quorum(len(plan.targets))
+        sound = [name for name in remaining if not has_served or has_every_write(seen, name)]
+        error = StoppedPartWay(_("the snapshot was restored, but too few members run for a quorum")).after(
+            failed, undoable=True
+        )
+        closing = _without(plan, failed).closing
+        if not sound or closing is None or driver.close(closing):
+            raise error
+        env = RecoverEnvironment(
+            means.fleet, self._left_out.transport(), means.events, _unconfirmed, means.sleep, means.clock
+        )
+        options = self._left_out.options(
+            RecoverOptions(frozenset(plan.left_out) - set(plan.unable), keep_revision=True)
+        )
+        try:
+            survey, diagnosis, recovery = look(env, options, run=new_run(seen))
+        except (Refused, Undetermined) as refusal:
+            raise error from refusal
+        if recovery is None or recovery.survivor not in sound:
+            raise error
+        self._later_runs.append(recovery.run)
+        run = RecoveryRun(env, options, self.grip, self.outcomes)
+        run.execute(survey, diagnosis, recovery)
+        driver.clients.clear()
+        driver.moments.setdefault("writable", run.writable or means.clock())
+
+    def _remove_left_out(self, plan: RestorePlan) -> Transport:
+        """Remove the members of the hosts that are left out. Return the transport for the final check."""
+        if not self._left_out.errors:
+            return self.means.transport
+        seen = take_survey(self.means.fleet, self._left_out.transport(), logs=False)
+        removal = removing(self._left_out.context(seen, self._left_out.errors, plan.run)) if seen.healthy else None
+        if removal is not None:
+            self.driver_for(seen).stage(removal)
+        return self._left_out.set_aside(seen)
 
     def trial(self, survey: Survey, plan: RestorePlan) -> Proof | None:
         """Read the trial boot's proof from whichever node recorded it."""
@@ -194,11 +353,31 @@ class RestoreRun:
         """Verify the cluster, and retry a few times while it is still settling."""
 
         def wanted(seen: Survey) -> Expectation:
-            return expectation(seen, tuple(plan.targets), dict(plan.left_out), trial)
+            rest = _without(plan, self._left_out.errors)
+            return expectation(seen, tuple(rest.targets), dict(rest.left_out), trial)
 
+        transport = self._remove_left_out(plan)
         for attempt in range(limits.VERIFY_LOOKS):
-            seen, verification = verify(self.means.fleet, self.means.transport, wanted)
+            seen, verification = verify(self.means.fleet, transport, wanted)
             if verification.ok or attempt == limits.VERIFY_LOOKS - 1:
                 return seen, verification
+            if attempt == 1 and self._has_lost_members(seen, plan):
+                return self.verify(plan, trial)
             self.means.sleep(limits.VERIFY_PAUSE)
         raise AssertionError("unreachable")
+
+    def _has_lost_members(self, seen: Survey, plan: RestorePlan) -> bool:
+        """Wait for the members that are still unhealthy, and return whether one has failed and was left out."""
+        waiting = await_unhealthy(seen, _without(plan, self._left_out.errors).targets, plan.run)
+        if waiting is None:
+            return False
+        driver = self.driver_for(seen)
+        driver.is_expendable = lambda host: self._may_drop(seen, plan, [host])
+        try:
+            driver.stage(waiting)
+        except StoppedPartWay as error:
+            if not self._leave_out(seen, plan, waiting, error.failures):
+                raise
+            self._regain_quorum(driver, plan)
+            return True
+        return False

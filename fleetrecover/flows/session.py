@@ -21,6 +21,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Any, Generic, Protocol, TypeVar
 
 from fleetrecover import limits
+from fleetrecover.apply._commits import with_commits
 from fleetrecover.apply.events import Events
 from fleetrecover.apply.lease import NodeLease, make_holder
 from fleetrecover.cluster.losses import Losses
@@ -177,6 +178,7 @@ def _end(error: FleetRecoverError, flow: Flow[P, R], env: Environment, run: str)
     """Give the error that has stopped a run the state of the cluster, and the advice that fits it."""
     try:
         last = flow.last_look(env)
+        last = replace(last, survey=with_commits(last.survey, env.transport))
     except FleetRecoverError as problem:  # it must not hide the run's own error, or change the exit code
         env.events.note(_("the state of the cluster is unknown: {problem}", problem=problem.problem))
         return

@@ -36,6 +36,7 @@ from fleetrecover.errors import (
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _, formatted, joined, ngettext, term
 from fleetrecover.language.message import Message, numbered, paragraphs
+from fleetrecover.planning._failed_hosts import writable_members
 from fleetrecover.planning.left_out import second_cluster_warning
 from fleetrecover.runtime import manual
 from fleetrecover.util.run_names import short_id
@@ -67,11 +68,11 @@ def ending(error: FleetRecoverError, last: LastLook, run: str) -> tuple[str, str
 
 
 def _availability(survey: Survey) -> str:
-    """Count the members that take writes. A member with an alarm still answers reads, and so passes for healthy."""
+    """Count the members that take writes. One that commits nothing, or has an alarm, still passes for healthy."""
     alarms = alarms_of(survey.healthy)
     if alarms:
         return _("No member takes writes, because of the alarm {alarms}.", alarms=", ".join(sorted(alarms)))
-    writable = len(survey.healthy)
+    writable = len(writable_members(survey))
     if writable:
         return ngettext(
             "The cluster is available: {writable} member takes writes.",
@@ -79,6 +80,8 @@ def _availability(survey: Survey) -> str:
             writable,
             writable=writable,
         )
+    if survey.healthy:
+        return _("No member takes writes: reads succeed, but nothing is committed.")
     unseen = [node.name for node in survey.nodes if not node.accessible]
     if unseen:
         return _("No member is known to take writes ({hosts} could not be checked).", hosts=", ".join(unseen))
@@ -188,21 +191,25 @@ def remaining_work(
     unable: Mapping[str, str],
     second_cluster: Sequence[str],
     recover: Rerun = RECOVER,
+    failed: Mapping[str, FleetRecoverError] | None = None,
 ) -> str:
     """Return the state of a cluster that lacks some hosts, and the steps that bring them in, in a safe order.
 
     `missing` are the hosts, and the former members without a host, that are not members. `unable` has the obstacle of each
     host that has one. It is read from the `first` survey, since the `last` may have read only etcd's state. `recover` is
-    the command that adds a host which returns with its old data.
+    the command that adds a host which returns with its old data. `failed` has the error of each host that the run has left out.
     """
     hosts = [node.name for node in last.nodes]
-    absent = [name for name in missing if name in hosts and name not in unable]
-    steps = _remove_obstacles(first, last, unable, absent) + _bring_back(
-        absent, recover, one_by_one=bool(second_cluster)
-    )
+    broken = [name for name, error in (failed or {}).items() if not isinstance(error, Unreachable)]
+    absent = [name for name in missing if name in hosts and name not in unable and name not in broken]
+    steps = _remove_obstacles(first, last, unable, absent)
+    if broken:
+        advice = suggest("remove the cause on {hosts}, then run `{recover}`", hosts=", ".join(broken))
+        steps.append(with_dead(advice, tuple(absent)))
+    steps += _bring_back(absent, recover, one_by_one=bool(second_cluster))
     lines = [_availability(last)]
-    if unable:
-        lines.append(_("Left out: {reasons}.", reasons=by_host(unable)))
+    if reasons := {**unable, **{name: error.message for name, error in (failed or {}).items()}}:
+        lines.append(_("Left out: {reasons}.", reasons=by_host(reasons)))
     if second_cluster:
         lines.append(_("{sentence}.", sentence=second_cluster_warning(second_cluster)))
     title = _("Left to do:")

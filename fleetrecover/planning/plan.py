@@ -75,6 +75,7 @@ class Plan:
     lost_objects: Losses | None = None  # set for the prompt only
     revision: RevisionChange | None = None  # None unless the run rebuilds the cluster from a survivor
     given_up: tuple[str, ...] = field(default=(), kw_only=True)  # the hosts of the sides that `--survivor` gives up
+    exact: bool = field(default=False, kw_only=True)  # set for the prompt only: the run never deviates from it
     second_cluster: tuple[str, ...] = field(default=(), kw_only=True)  # those left outside, if they could form a quorum
 
     @property

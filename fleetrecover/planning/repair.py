@@ -60,6 +60,9 @@ from fleetrecover.steps import (
     stage,
 )
 
+_FORGOTTEN = "is out of range [lastIndex("
+"""Part of etcd's panic when the leader remembers more of its log than it has."""
+
 
 def repair_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     """Return the stages of a repair, and the hosts that join as new members.
@@ -172,7 +175,9 @@ def remove_dead(ctx: PlanContext, member: ClusterMember, contact: NodeFacts) -> 
             _("{member} was declared dead, but its etcd is responding and healthy", member=member.label),
             hint=_("leave out --dead {dead_option}", dead_option=_dead_argument(ctx, member)),
         )
-    return _remove(ctx, member, contact, _("declared dead"))
+    return _remove(
+        ctx, member, contact, _("it has failed") if member.host in ctx.options.failed else _("declared dead")
+    )
 
 
 def _dead_argument(ctx: PlanContext, member: ClusterMember) -> str:
@@ -355,7 +360,7 @@ def _reason_against_restart(ctx: PlanContext, node: NodeFacts, member: ClusterMe
         return None
     if own is None:
         return _("its container or unit is missing")
-    if has_forgotten_entries(node):
+    if has_forgotten_entries(node) or node.name in ctx.options.forgetful:
         return _("its WAL lacks entries that it has acknowledged")
     if _crashed_during_run(ctx, node, own):
         return _("its etcd fails to run with its data")
@@ -364,7 +369,7 @@ def _reason_against_restart(ctx: PlanContext, node: NodeFacts, member: ClusterMe
 
 def has_forgotten_entries(node: NodeFacts) -> bool:
     """Return whether etcd has panicked because the leader remembers more of its log than it has. Every start would."""
-    return "is out of range [lastIndex(" in node.last_error
+    return _FORGOTTEN in node.last_error
 
 
 def _is_joining(ctx: PlanContext, node: NodeFacts) -> bool:

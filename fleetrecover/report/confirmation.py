@@ -20,12 +20,18 @@ from fleetrecover.report.losses import prompt_rows
 from fleetrecover.report.overview import COLOURS, print_labelled
 from fleetrecover.report.revision import revision_summary
 from fleetrecover.report.tables import prose
+from fleetrecover.runtime import named_by_unit
 from fleetrecover.steps import (
     AddMember,
     AdoptSeed,
+    EnsureImage,
     Fence,
     KeepData,
+    Promote,
+    ReleaseUnit,
     RemoveMember,
+    StartOriginal,
+    Step,
     StopNeighbours,
     StopUnit,
     UpdateMember,
@@ -37,6 +43,8 @@ NAMED = 3
 """The maximum number of names listed. For more, only the count is shown."""
 _NO_CHANGE = ("open", "prepare", "quorum")
 """The stages that only record, check or wait."""
+_LEAVES_OUT = _("a host that fails is left out, if that can lose no write")
+_STOPS = _("the run stops, because it never deviates from a saved plan")
 
 
 def print_summary(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
@@ -62,7 +70,8 @@ def consequences(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> list[tuple
         *([("Revision", [revision_summary(plan.revision)])] if plan.revision is not None else []),
         (_("Downtime"), [downtime(survey, plan)]),
         *_salvage(survey, plan),
-        (_("Changes"), [_changes(plan)]),
+        (_("Changes"), [joined("; ", [_changes(plan), *_installations(survey, plan)])]),
+        *([(_("On failure"), [_STOPS if plan.exact else _LEAVES_OUT])] if _has_other_hosts(survey, plan) else []),
         *((_("Left out"), [formatted("{}: {}", hosts, why)]) for hosts, why in left_out_rows(plan)),
         *((_("Note"), [note]) for note in plan.notes),
         (_("Rollback"), [_rollback(plan)]),
@@ -111,6 +120,38 @@ def _changes(plan: Plan) -> str:
     return _("stop etcd, back up its data, reset a copy on {survivor}, start etcd", survivor=plan.survivor)
 
 
+def _installations(survey: Survey, plan: Plan | RestorePlan) -> list[str]:
+    """Say on which hosts etcd's programs are installed. A container's image is no part of its host."""
+    nodes = [survey.node(step.node) for step in plan.steps if isinstance(step, EnsureImage)]
+    hosts = [node.name for node in nodes if node.lacks_image and named_by_unit(survey.fleet, node.host)]
+    return [_("install etcd's programs on {hosts}", hosts=_names(list(dict.fromkeys(hosts)), "host"))] if hosts else []
+
+
+def _has_other_hosts(survey: Survey, plan: Plan | RestorePlan) -> bool:
+    """Return whether the plan changes a cluster in which one host could fail and another remain."""
+    return bool(plan.steps) and len(survey.nodes) - len(plan.left_out) > 1
+
+
+def _pauses(survey: Survey, steps: Sequence[Step]) -> list[str]:
+    """Say when an available cluster has to wait for a member, because it is one of only two voters."""
+    voters = {node.name for node in survey.healthy}
+    waited_for = []
+    for step in steps:
+        if isinstance(step, Fence | StopUnit):
+            voters.discard(step.node)
+        is_added = isinstance(step, AddMember) and not step.learner
+        is_restarted = isinstance(step, StartOriginal) and step.replaces is not None and step.node in voters
+        is_remade = isinstance(step, ReleaseUnit) and step.starts and step.remakes and step.node in voters
+        is_started = isinstance(step, StartOriginal) and step.waits_for == "health"
+        if is_added or is_started or isinstance(step, Promote):
+            voters.add(step.node)
+        if len(voters) == 2 and (is_added or is_restarted or is_remade):
+            waited_for.append(step.node)
+    if not survey.healthy or not waited_for:
+        return []
+    return [_("writes pause while {host} starts as the second voter", host=waited_for[0])]
+
+
 def _rollback(plan: Plan) -> str:
     if not plan.undoable and plan.remedy is Remedy.REPAIR:
         if not any(isinstance(step, AddMember | KeepData | RemoveMember | UpdateMember) for step in plan.steps):
@@ -132,6 +173,7 @@ def downtime(survey: Survey, plan: Plan | RestorePlan | UndoPlan) -> str:
     if dependents:  # An undo's plan names them whether they exist or not.
         names = _("etcd's dependents") if isinstance(plan, UndoPlan) else _names(dependents, _("container"))
         stopped.append(_("{dependents} will be restarted", dependents=names))
+    stopped += [] if serving else _pauses(survey, steps)
     if stopped:
         return joined("; ", stopped)
     return _("none (the cluster stays available)") if survey.healthy else _("none added (the cluster is already down)")
@@ -164,6 +206,8 @@ def restore_word(survey: Survey, plan: RestorePlan) -> tuple[tuple[str, str], ..
         ),
         *prompt_rows(plan.lost_objects),
         (_("Downtime"), downtime(survey, plan)),
+        *((_("Changes"), text) for text in _installations(survey, plan)),
+        *([(_("On failure"), _LEAVES_OUT)] if _has_other_hosts(survey, plan) else []),
         (
             _("Rollback"),
             _("`fleetrecover undo {run}` (discards writes made after the restore)", run=short_id(plan.run)),

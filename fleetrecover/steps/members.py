@@ -149,7 +149,9 @@ class AddMember(Step):
             if self.learner
             else _("add {member_name} as a voter", member_name=self.member_name),
             asked(rt, self.leader, request),
-            _("it is not in the member list, and etcd is ready for a membership change"),
+            _(
+                "it is not in the member list, the members reach its peer port, and etcd is ready for a membership change"
+            ),
             _("it is in the member list"),
             "member remove",
             outline=(_typed(self, self.leader, request),),

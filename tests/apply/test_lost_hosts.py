@@ -1,15 +1,20 @@
 """A run waits five minutes for a host that reboots, and `connect_timeout` lengthens its waits. The clock is a number."""
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
-from fleetrecover.apply.waiting import wait
+from fleetrecover import steps as s
+from fleetrecover.apply.instances import describe_instance
+from fleetrecover.apply.waiting import wait, wait_healthy
 from fleetrecover.commands import activity
+from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import Unreachable
 from fleetrecover.model import SshSettings
 from fleetrecover.remote import WaitTimeout
 from tests.apply import test_waiting
+from tests.fakes.transport import failed
 
 bench = test_waiting.bench
 
@@ -48,3 +53,58 @@ def test_connect_timeout_lengthens_a_wait_and_etcdctls_limits_and_the_error_name
         wait(bench.applier, lambda: None, what="etcd", timeout=90, host="etcd1")
     assert "connect_timeout" in caught.value.hint
     assert "--command-timeout=15.0s" in bench.applier.ctl("etcd1").members().command.script
+
+
+def waiting_for_etcd1(bench, *, expendable, serving):
+    """Return how long a read waits for a host that stays away, and what is said meanwhile."""
+    away_until(bench, 1000)
+    bench.transport.script("etcd2", "alarm-list", "{}" if serving else failed(1, "request timed out"))
+    bench.applier.is_expendable = lambda _: expendable
+    notes = []
+    bench.applier.events = SimpleNamespace(note=notes.append)
+    with pytest.raises(Unreachable):
+        bench.applier.read("etcd1", activity.written("/d"))
+    return bench.now, notes
+
+
+def test_without_writes_an_expendable_host_is_given_up_after_30_s(bench):
+    waited, [said] = waiting_for_etcd1(bench, expendable=True, serving=False)
+    assert 30 <= waited < 36
+    assert said.startswith("etcd1 does not respond (no route to host). The cluster takes no writes. Waiting up to 30 s")
+    assert "Ctrl-C" in said
+
+
+@pytest.mark.parametrize(("expendable", "serving"), [(True, True), (False, False)])
+def test_a_host_gets_the_time_for_a_reboot_if_the_cluster_serves_or_needs_it(bench, expendable, serving):
+    waited, notes = waiting_for_etcd1(bench, expendable=expendable, serving=serving)
+    assert waited > 290 and len(notes) >= 9
+    assert all(("The cluster takes writes" in said) is serving for said in notes)
+
+
+def test_an_instance_on_a_lost_host_is_not_called_gone_and_ends_the_wait_for_it(bench):
+    def lost(host, _):
+        raise Unreachable(host.name, "no route to host")
+
+    for name in ("container-state", "container-logs", "endpoint-status"):
+        bench.transport.script("etcd1", name, lost)
+    bench.transport.script("etcd2", "alarm-list", failed(1, "request timed out"))
+    bench.applier.is_expendable = lambda _: True
+    assert "unknown state (no route to host)" in describe_instance(bench.applier, "etcd1", "etcd")
+    with pytest.raises(WaitTimeout, match="etcd1: no route to host"):
+        wait_healthy(bench.applier, "etcd1", "etcd")
+    assert bench.now < 36
+
+
+@pytest.mark.parametrize("responds", [True, False])
+def test_no_etcd_is_started_if_a_dead_host_responds_again(bench, responds):
+    def answer(host, _):
+        if not responds:
+            raise Unreachable(host.name, "no route to host")
+        return ""
+
+    bench.transport.script("etcd2", "local-addresses", answer)
+    bench.applier.dead, started = ("etcd2",), []
+    bench.applier.handlers = {s.StartOriginal: lambda _, step: started.append(step.node)}
+    outcome = bench.applier.step(s.StartOriginal("etcd1", RunPaths("/k", "r1"), "/d", "id", "etcd", "always"))
+    assert started == ([] if responds else ["etcd1"])
+    assert ("etcd2: it was declared dead, but responds" in str(outcome.error)) is responds

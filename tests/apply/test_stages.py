@@ -335,7 +335,9 @@ def test_a_failed_action_gives_its_reason_in_bounded_length(bench: Bench, answer
 def test_each_retry_of_an_upload_sends_the_entire_file(bench: Bench) -> None:
     bench.transport.script("etcd1", "put", [TIMED_OUT, failed(BUSY), Unreachable("etcd1", "refused"), b""])
     bench.applier.push(keep(1), Action(Command("put", "cat")), lambda: io.BytesIO(b"content"))
-    assert [(each.how, each.sent) for each in bench.transport.asked] == [("upload", b"content")] * 4
+    assert [(each.how, each.sent) for each in bench.transport.asked if each.host == "etcd1"] == [
+        ("upload", b"content")
+    ] * 4
     assert [row["name"] for row in bench.written("command")] == ["put"]
     bench.transport.script("etcd1", "put", [failed(69), b""])
     with pytest.raises(CommandFailed, match="not enough free space"):

@@ -80,6 +80,9 @@ class Cluster:
             "etcd-activity": lambda *_: "0",
             "remove-container": lambda *_: "",
             "data-dir": lambda *_: "",
+            "peer-listen": lambda *_: "0",
+            "peer-ports": lambda *_: "0 open",
+            "alarm-list": lambda *_: "{}" if host in self.serving and self.leader else failed(1, "request timed out"),
             "still-held": lambda *_: "",
         }
         return {**good, **more}

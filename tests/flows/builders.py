@@ -17,7 +17,7 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.docker.argv import from_argv
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import Certificate, Survey
-from fleetrecover.flows import observe, recover_run, session, single_step
+from fleetrecover.flows import _leave_out, observe, recover_run, session, single_step
 from fleetrecover.flows.observe import RecoverEnvironment
 from fleetrecover.model import Command, Fleet, Host, Result, SshSettings
 from fleetrecover.records.results import StepResult
@@ -142,12 +142,13 @@ def scenario(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Callab
         made = Scenario(list(surveys))
         monkeypatch.setattr(recover_run, "take_survey", made.take)
         monkeypatch.setattr(observe, "take_survey", made.take)
+        monkeypatch.setattr(_leave_out, "take_survey", made.take)
         monkeypatch.setattr(observe, "with_snapshots", lambda _, __, diagnosis: diagnosis)
         hold = SimpleNamespace(token="t", at_once=True)
         monkeypatch.setattr(session, "hold_nodes", lambda *_: contextlib.nullcontext(hold))
         made.hold = hold
         applier: Any = lambda *_, **__: SimpleNamespace(  # noqa: E731
-            step=made.step, stage=lambda stage: [made.step(each) for each in stage.steps] and {}
+            reconnect=None, step=made.step, stage=lambda stage: [made.step(each) for each in stage.steps] and {}
         )
         monkeypatch.setattr(single_step, "Driver", applier)
         monkeypatch.setattr(recover_run, "Driver", applier)

@@ -11,8 +11,10 @@ from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.units import MADE_ANEW
 from fleetrecover.errors import CommandFailed, FleetRecoverError, OutcomeUnknown, Unreachable
+from fleetrecover.flows import recover as recover_flow
 from fleetrecover.flows import restore, restore_run, session
 from fleetrecover.flows.recover import recover
+from fleetrecover.flows.recover_run import RecoveryRun
 from fleetrecover.flows.undo import clean, undo
 from fleetrecover.steps.labels import kinds
 from tests.planning.builders import plan_restore, with_node
@@ -106,7 +108,9 @@ def in_a_restore(monkeypatch, kind):
 
 
 def ending_of(world, command):
-    with pytest.raises(FleetRecoverError) as caught:
+    """Return the error of a run that stops at its first failure, as that of a saved plan does."""
+    with pytest.MonkeyPatch.context() as patch, pytest.raises(FleetRecoverError) as caught:
+        patch.setattr(recover_flow, "RecoveryRun", lambda *args, exact: RecoveryRun(*args, exact=True))
         command(world)
     return caught.value
 

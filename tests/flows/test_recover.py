@@ -132,11 +132,11 @@ def test_a_failed_fab_task_has_the_exit_code_of_its_error(
 
 def test_an_error_after_the_fence_does_not_say_that_nothing_was_changed(scenario: Callable[..., Scenario]) -> None:
     seen = broken()
-    gone = replace(seen, nodes=(*seen.nodes[:2], replace(seen.nodes[2], reachable=False, cli_version=None)))
+    gone = replace(seen, nodes=(replace(seen.nodes[0], reachable=False, cli_version=None), *seen.nodes[1:]))
     made = scenario(seen, seen, gone)
     with pytest.raises(StoppedPartWay) as raised:
         flow.recover(made.means(), RecoverOptions())
-    assert "n3 is unreachable and not declared dead" in raised.value.message
+    assert "n1 is unreachable and not declared dead" in raised.value.message
     assert "nothing was changed" not in raised.value.message
 
 

@@ -18,7 +18,7 @@ class Recorder:
     """An applier that writes down what it is given; the stage called `fails` does."""
 
     def __init__(self, fails: str = "") -> None:
-        self.fails = fails
+        self.fails, self.survey = fails, None
         self.stages: list[str] = []
         self.let_go: list[str] = []
 

@@ -10,6 +10,7 @@ import pytest
 from fleetrecover.facts import Survey
 from tests.worlds.builders import (
     new_machine,
+    off,
     on,
     product,  # noqa: F401 - pytest finds the fixture by its name
     say,
@@ -92,10 +93,12 @@ def test_a_reseed_continues_from_a_seeded_member_when_its_survivor_loses_its_dat
     wiped(made, "n2", "n3")
     made, run = interrupted(
         made,
-        kind="power",
+        kind="interrupt",
         name="n3",
         where=lambda then, run: then.leader() is not None and not then.host("n1").kept[run].finished,
     )
+    off(made, "n3")
+    made.settle()
     made.client_writes(30)
     on(made, "n3")
     wiped(made, "n1", "n3")

@@ -56,6 +56,8 @@ class Etcds:
         """Start etcd on what lies there; returns why it ended, empty if it runs."""
         if container.config is None:
             return "its command is not understood"
+        if host.is_broken:
+            return "its port is taken"
         if host.disk is None:
             made = self.begin(host, container)
             if isinstance(made, str):

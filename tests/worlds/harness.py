@@ -12,9 +12,11 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from types import SimpleNamespace
 from typing import Any
+from unittest import mock
 
 import fleetrecover.apply.driver
 import fleetrecover.facts
+import fleetrecover.flows._leave_out
 import fleetrecover.flows.new_hosts
 import fleetrecover.flows.observe
 import fleetrecover.flows.recover
@@ -32,7 +34,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.verification import Hashes, Verification
 from fleetrecover.errors import FleetRecoverError
-from fleetrecover.facts import RESEED, NodeFacts, Proof, Survey
+from fleetrecover.facts import RESEED, NodeFacts, Problem, Proof, Survey
 from fleetrecover.planning.clean import AcceptedLoss
 from fleetrecover.planning.conclusion import Conclusion
 from fleetrecover.planning.plan import Plan
@@ -54,10 +56,11 @@ class Command:
     survivor: str | None = None
     run: str | None = None
     whatever: bool = False
+    method: str = "auto"
 
     @property
     def wish(self) -> RecoverOptions:
-        return RecoverOptions(dead=self.dead, survivor=self.survivor)
+        return RecoverOptions(dead=self.dead, survivor=self.survivor, method=self.method)
 
     def __str__(self) -> str:
         words = [self.verb, *([self.run] if self.run else []), *(f"--dead {name}" for name in sorted(self.dead))]
@@ -110,12 +113,25 @@ def held(*_: object) -> Iterator[Any]:
 
 
 def survey_of(_fleet: object, transport: World, *, logs: bool = True, **_: object) -> Survey:
-    return with_local_host_names(transport.survey(logs))
+    survey, hidden = transport.survey(logs), getattr(transport, "hidden", {})
+    nodes = tuple(
+        NodeFacts(node.host, reachable=False, problem=Problem("unreachable", hidden[node.name].message))
+        if node.name in hidden
+        else node
+        for node in survey.nodes
+    )
+    return with_local_host_names(replace(survey, nodes=nodes))
 
 
-def hashes_of(_survey: Survey, transport: World, proof: Proof | None = None, _memory: object = None) -> Hashes | None:
+def as_surveyed(survey: Survey, _transport: World) -> Survey:
+    """In a world, a member that answers reads also commits."""
+    return survey
+
+
+def hashes_of(survey: Survey, transport: World, proof: Proof | None = None, _memory: object = None) -> Hashes | None:
     """What hashkv of each member says at the highest revision of all, once each has applied what is decided."""
-    asked = [host for host in transport.hosts if host.reachable and _healthy(transport, host.name)]
+    seen = {node.name for node in survey.nodes if node.reachable}
+    asked = [host for host in transport.hosts if host.name in seen and _healthy(transport, host.name)]
     if not asked:
         return None
     content = {}
@@ -128,7 +144,17 @@ def hashes_of(_survey: Survey, transport: World, proof: Proof | None = None, _me
     then = None
     for host in asked:
         if proof is not None and host.disk is not None and host.disk.member == proof.member_id:
-            then = hash(frozenset(content[host.name][: proof.revision - 1])) & 0xFFFFFFFF, -1
+            then = (
+                hash(
+                    frozenset(
+                        write
+                        for at, write in replace(host.disk, applied=host.process.known).by_revision.items()
+                        if at <= proof.revision
+                    )
+                )
+                & 0xFFFFFFFF,
+                -1,
+            )
     return Hashes(
         revision + 1, {name: None if name in behind else hashed for name, hashed in found.items()}, behind, then
     )
@@ -234,12 +260,23 @@ _IN_UNDO |= {"stages_document": nothing}
 _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
     fleetrecover.flows.observe: _IN_OBSERVE,
     fleetrecover.flows.recover: {**_IN_RECOVER, "losses_of_choice": lambda *_: None},  # a world has no keys
-    fleetrecover.flows.recover_run: {"take_survey": survey_of, "Driver": Hands, "losses_of_choice": lambda *_: None},
+    fleetrecover.flows.recover_run: {
+        "take_survey": survey_of,
+        "new_run": Clock.new_run,
+        "Driver": Hands,
+        "losses_of_choice": lambda *_: None,
+    },
     fleetrecover.flows.undo: {**_IN_UNDO, "losses_of_undo": lambda *_: None},
     fleetrecover.flows.new_hosts: {"_latest_attachments": lambda *_: Attachments()},  # a world has no snapshots
     fleetrecover.flows.new_hosts.DefinitionFinder: {"_left_by_a_run": lambda *_: None},  # nor files to read
     fleetrecover.flows.salvage: {"take_hashes": hashes_of},
-    fleetrecover.flows.session: {"hold_nodes": held, "Journal": NoJournal, "take_survey": survey_of},
+    fleetrecover.flows.session: {
+        "hold_nodes": held,
+        "Journal": NoJournal,
+        "take_survey": survey_of,
+        "with_commits": as_surveyed,
+    },
+    fleetrecover.flows._leave_out: {"take_survey": survey_of, "with_commits": as_surveyed, "now": Clock.now},
     fleetrecover.survey.verify: {"take_survey": survey_of, "take_hashes": hashes_of},
     fleetrecover.apply.driver: {"fan_out": in_order},
     fleetrecover.snapshots.advice: {"advised": lambda _f, _t, _s, diagnosis, _m=None: diagnosis},
@@ -258,6 +295,14 @@ def exchanged() -> Iterator[None]:
     finally:
         for (module, name), value in before.items():
             setattr(module, name, value)
+
+
+@contextmanager
+def stopping_at_failures() -> Iterator[None]:
+    """While this lasts a run leaves no host out, and stops as that of a saved plan does."""
+    run = fleetrecover.flows.recover_run.RecoveryRun
+    with mock.patch.object(run, "_plan_after", return_value=None), mock.patch.object(run, "_await_members"):
+        yield
 
 
 # --- commands ---------------------------------------------------------------------------------------------------------
@@ -309,7 +354,7 @@ def _means(world: World, answer: Answer) -> Any:
             answer.diagnoses.append(diagnosis)
             answer.plans.append(plan)
 
-    return SimpleNamespace(
+    return fleetrecover.flows.observe.RecoverEnvironment(
         fleet=world.fleet,
         transport=world,
         events=QUIET,

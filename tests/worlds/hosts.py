@@ -142,6 +142,7 @@ class Host:
     trouble: str = ""
     gone: bool = False
     given_up: dict[str, Disk] = field(default_factory=dict)  # what the operator has moved away by hand
+    is_broken: bool = False  # its etcd exits at each start, for a reason that no survey shows
 
     @property
     def name(self) -> str:

@@ -23,13 +23,13 @@ SIZES = (2, 3, 3, 3, 4, 5)
 HAZARDS = ("interrupt", "burn", "power")
 
 
-def serving(size: int, dice: random.Random, writes: int = 10) -> World:
+def serving(size: int, dice: random.Random, writes: int = 10, version: str = "3.4.23") -> World:
     """So many hosts that serve, with so many writes acknowledged by all."""
     history = History(size, dice, learners=True)
     history.round(list(history.members))
     hosts = [Host(number, None, [], trouble="off") for number in range(1, size + 1)]
     lay_disks(history, hosts)
-    made = World(hosts, dice, history.acknowledged, "3.4.23")
+    made = World(hosts, dice, history.acknowledged, version)
     made.founding = size
     for host in hosts:
         host.containers = [own_container(host.number, size, made.version)]

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from tests.worlds.builders import say, serving, wiped
 from tests.worlds.disks import ADD, EMPTY, WRITE, Disk, Entry
-from tests.worlds.harness import Answer
+from tests.worlds.harness import Answer, stopping_at_failures
 from tests.worlds.history import CLUSTER
 from tests.worlds.hosts import own_container
 from tests.worlds.world import Hazard, World
@@ -20,7 +20,8 @@ def disturbed(made: World, kind: str, name: str, where: Callable[[World, str], b
     for effects in range(1, 80):
         tried = made.copy()
         tried.hazard = Hazard(effects, kind, name)
-        answer = say(tried, "recover")
+        with stopping_at_failures():
+            answer = say(tried, "recover")
         if tried.hazard is None and answer.code in (21, 130) and where(tried, run := answer.plans[-1].run):
             return tried, run
     raise AssertionError("it never comes to that")

@@ -41,6 +41,8 @@ class Hands(Driver):
             effect()
             self.world.settle()
             self.disturb()
+            if self.world.is_busy:
+                self.world.client_writes(1)
         return None
 
     def disturb(self) -> None:
@@ -57,6 +59,10 @@ class Hands(Driver):
         if hazard.kind in ("power", "burn"):
             self.world.power(self.world.host(hazard.host), "off")
             self.world.host(hazard.host).gone |= hazard.kind == "burn"
+        elif hazard.kind == "cut":
+            self.world.power(self.world.host(hazard.host), "cut")
+        elif hazard.kind == "break":
+            self.world.host(hazard.host).is_broken = True
         else:
             raise CommandFailed(hazard.host, "it did not work this once", exit_code=1)
 
@@ -152,7 +158,7 @@ def effects(world: World, host: Host, step: s.Step) -> Iterator[Effect]:
             if step.waits_for == "health":
                 yield partial(_wait, world, (host.name,))
         case s.AwaitQuorum():
-            yield partial(_wait, world, step.nodes)
+            yield partial(_wait, world, step.nodes, step.node)
         case s.RemoveMember():
             yield partial(_remove_member, world, step)
         case s.AddMember():
@@ -415,12 +421,17 @@ def _give_name_back(host: Host, step: s.GiveNameBack) -> None:
     host.change(step.container_id, name=step.name)
 
 
-def _wait(world: World, names: Sequence[str]) -> None:
+def _wait(world: World, names: Sequence[str], first: str = "") -> None:
     for name in names:
         process = world.host(name).process
         if process is not None and process.serving:
             return
-    raise CommandFailed(names[0], "it did not answer a linearizable read within 90 s", exit_code=1)
+    errors = {name: _failed(world.host(name), "it did not answer a linearizable read within 90 s") for name in names}
+    if len(names) == 1:
+        raise errors[names[0]]
+    down = {name: errors[name] for name in names if not world.host(name).accessible or world.host(name).process is None}
+    error = _failed(world.host(next(iter(down), first)), "it did not answer a linearizable read within 90 s")
+    raise error.after(down or {name: errors[name] for name in names if name != first})
 
 
 def _create(world: World, host: Host, step: s.Preserve) -> None:

@@ -13,7 +13,7 @@ from fleetrecover.facts import RESEED
 from fleetrecover.model import Fleet
 from tests.worlds import manual_changes, outage_series
 from tests.worlds.builders import new_machine, off, on, product, serving, wiped  # noqa: F401 - an autouse fixture
-from tests.worlds.harness import Clock, Command
+from tests.worlds.harness import Clock, Command, stopping_at_failures
 from tests.worlds.manual_changes import live_with_people
 from tests.worlds.regressions import available, fault, fenced, has_part, open_run
 
@@ -62,6 +62,7 @@ def test_a_new_machine_bootstraps_under_the_name_of_a_reseeds_survivor():
     )
 
 
+@stopping_at_failures()
 def test_a_host_loses_its_data_while_a_run_is_open():
     assert any(
         (kept := open_run(host)) and kept.recorded and not (kept.no_data or kept.parts or host.disk)
@@ -101,6 +102,7 @@ def test_two_bastions_with_different_host_names_record_the_same_run():
     )
 
 
+@stopping_at_failures()
 def test_a_container_is_recreated_after_an_open_run_recorded_it():
     assert any(
         (kept := open_run(host)) and kept.names and (own := host.named("etcd")) and own.id not in kept.names
@@ -133,6 +135,7 @@ def test_an_undo_follows_a_planned_reset_that_moved_no_data_and_replaced_a_membe
     assert world.hosts[2].disk.member != world.hosts[2].kept[min(world.hosts[2].kept)].parts["withdrawn"].member
 
 
+@stopping_at_failures()
 def test_an_undo_of_a_repair_follows_two_reseeds_with_a_manual_restore_between_them():
     life = live_with_people(46102955)
     host = life.world.hosts[1]

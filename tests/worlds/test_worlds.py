@@ -19,6 +19,7 @@ from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_sur
 from tests.conftest import WORLDS as WORLDS_SEED
 from tests.worlds import harness, step_effects
 from tests.worlds.disks import log_of
+from tests.worlds.failing_hosts import judge_failing_host
 from tests.worlds.harness import exchanged
 from tests.worlds.hosts import Host
 from tests.worlds.invariants import Count, judge_world
@@ -73,6 +74,16 @@ def test_series_of_outages_lose_no_acknowledged_write(
             for failure in lived(seed).failures
         }
     assert not found
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("first", range(0, 400, 100))
+def test_a_host_that_fails_during_the_run_costs_no_write_and_founds_no_second_cluster(
+    product: None, first: int
+) -> None:
+    trials = {seed: judge_failing_host(seed) for seed in range(first, first + 100)}
+    assert {seed: trial.failures for seed, trial in trials.items() if trial.failures} == {}
+    assert sum(trial.end == "left out" for trial in trials.values()) >= 10
 
 
 def test_the_same_seed_gives_the_same_scenario(product: None) -> None:

@@ -21,7 +21,8 @@ FIRST_LATER_WRITE = 10_000
 class Hazard:
     """What will disturb the next command: after so many effects, "interrupt", "fail", or "power" or "burn" of a host by name.
 
-    A host that burns is gone for good, with its disk. With `when`, only effects that leave such a state are counted.
+    A host that burns is gone for good, with its disk. One that is "cut" runs on, beyond a partition. After "break" its
+    etcd exits at each start. With `when`, only effects that leave such a state are counted.
     """
 
     after: int
@@ -38,6 +39,7 @@ class World(Etcds):
         self.version = version
         self.fleet = Fleet("world", tuple(host_address(host.number) for host in hosts))
         self.hazard: Hazard | None = None
+        self.is_busy = False  # clients write between any two effects of a run
         self.log: list[str] = []
         self.wrongs: list[tuple[str, str]] = []  # (what must never be, told) as it happens
         self.next_id = 0x201

@@ -1,0 +1,233 @@
+"""Decide which hosts have failed during a run, and whether the run may continue without them unasked.
+
+It may if no acknowledged write can be lost, and if the hosts that cannot be stopped are too few for a quorum of their own.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from fleetrecover.cluster.instances import own_container
+from fleetrecover.cluster.members import ClusterMember, live_seats, members_of, quorum, voting
+from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.cluster.replica import rebootstrapped
+from fleetrecover.cluster.run_data import adopted, read_from_backup
+from fleetrecover.cluster.run_ids import run_paths
+from fleetrecover.diagnosis.result import Diagnosis
+from fleetrecover.errors import FleetRecoverError, RemoteError, Unreachable, without_host
+from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.language import _
+from fleetrecover.planning.context import PlanContext
+from fleetrecover.planning.fencing import fence, resume_rolling_snapshots
+from fleetrecover.planning.instances import temporary_instance
+from fleetrecover.planning.left_out import back_up_left_out
+from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.repair import _FORGOTTEN, has_forgotten_entries, remove_dead
+from fleetrecover.planning.run_record import base_manifest
+from fleetrecover.planning.units import units_of_plan
+from fleetrecover.steps import AwaitQuorum, Fence, FinishRun, OpenRun, RemoveLeftover, Stage, Step, StopUnit, stage
+from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
+from fleetrecover.survivor.evidence import candidates_of
+
+Failures = Mapping[str, FleetRecoverError]
+
+
+def writable_members(survey: Survey) -> tuple[NodeFacts, ...]:
+    """Return the members that have committed a request. A read also succeeds while the quorum cannot store an entry."""
+    return tuple(node for node in survey.healthy if node.alarms is not None)
+
+
+# --- which hosts have failed ---
+
+
+def failed_hosts(
+    before: Survey, steps: Sequence[Step], now: Survey, failures: Failures
+) -> dict[str, FleetRecoverError]:
+    """Return the hosts whose fault the `failures` are, each with its own error. `steps` were planned from `before`.
+
+    A step also fails on a sound host if the quorum or the source of its data is gone. So a host that has vanished is blamed
+    first, and a member that served before and still runs never is.
+    """
+    stopped = {step.node for step in steps if isinstance(step, Fence | StopUnit)}
+    serving = {node.name for node in before.healthy} - stopped
+    own = {name: error for name, error in failures.items() if not isinstance(error, RemoteError) or error.host == name}
+    vanished: dict[str, FleetRecoverError] = {}
+    for node in now.nodes:
+        if not node.accessible and (before.node(node.name).accessible or node.name in own):
+            problem = node.problem or node.cli_problem
+            reason = without_host(node.name, problem.message) if problem else _("not reachable")
+            vanished[node.name] = Unreachable(node.name, reason)
+        elif node.name in serving and not node.up:
+            exited = RemoteError(node.name, node.last_error or _("etcd is not running"))
+            vanished[node.name] = own.get(node.name, exited)
+    if vanished:
+        return vanished
+    return {name: error for name, error in own.items() if name not in serving and not now.node(name).healthy}
+
+
+def forgetful_hosts(now: Survey, failed: Failures) -> frozenset[str]:
+    """Return the hosts whose etcd has panicked for lack of entries. A survey misses that while it is being restarted."""
+    return frozenset(
+        name for name, error in failed.items() if _FORGOTTEN in error.message or has_forgotten_entries(now.node(name))
+    )
+
+
+def await_unhealthy(survey: Survey, hosts: Collection[str], run: str) -> Stage | None:
+    """Return the stage that waits for these members, if they are not healthy. One that has failed then gives its error.
+
+    Without a quorum no member is healthy, so those that run are not suspected.
+    """
+    late = [node for node in map(survey.node, hosts) if not node.healthy and (survey.healthy or not node.up)]
+    names = [node.name for node in late]
+    lanes = [[_await(survey, [name], run)] for name in names]
+    return stage("await", _("Wait for {hosts}", hosts=", ".join(names)), lanes, names)
+
+
+def await_leader(survey: Survey, hosts: Sequence[str], run: str) -> Stage:
+    """Return the stage that waits for a leader among these members."""
+    return Stage("quorum", _("Wait for a leader"), ((_await(survey, hosts, run),),), frozenset(hosts))
+
+
+def _await(survey: Survey, hosts: Sequence[str], run: str) -> AwaitQuorum:
+    node = survey.node(hosts[0])
+    data = node.data.real if node.data is not None else ""
+    return AwaitQuorum(node.name, run_paths(node, run), data, tuple(hosts), else_reset=False)
+
+
+# --- the guards ---
+
+
+def could_form_quorum(members: Sequence[ClusterMember], present: Collection[str]) -> bool:
+    """Return whether the voters that are not on the `present` hosts are a quorum. Unknown voters might be."""
+    voters = voting(members)
+    return not voters or sum(member.host not in present for member in voters) >= quorum(len(voters))
+
+
+def can_do_without(survey: Survey, failed: Collection[str]) -> bool:
+    """Return whether a member remains beside the `failed` hosts, and the inaccessible voters cannot form a second cluster."""
+    if any(node.name not in failed for node in writable_members(survey)):
+        return True  # a quorum is on this side
+    logs = [node.log for node in survey.nodes if node.name not in failed and node.accessible and node.log is not None]
+    if not logs:
+        return False
+    best, present = max(logs, key=lambda log: log.last), [node.name for node in survey.nodes if node.accessible]
+    # A change of membership that is not known to be committed may never take effect.
+    configurations = (best.configuration, best.configuration_at_end)
+    return not any(could_form_quorum(members_of(survey, each), present) for each in configurations)
+
+
+def has_every_write(survey: Survey, survivor: str) -> bool:
+    """Return whether the survivor has every write that its present cluster has acknowledged.
+
+    A write that it lacks needs a quorum of voters whose logs are unknown or ahead of its own. Unlike the choice of a
+    survivor, this leaves out the time before the run, whose losses the operator has accepted.
+    """
+    own = survey.node(survivor).log
+    witnesses = _witnesses(survey, survivor)
+    if own is None or own.node_id not in witnesses:
+        return False
+    # A change of membership that is not known to be committed may never take effect.
+    electorates = (own.configuration.voters, own.configuration_at_end.voters)
+    return all(len(voters - witnesses) < quorum(len(voters)) for voters in electorates)
+
+
+def _witnesses(survey: Survey, survivor: str) -> set[int]:
+    """Return the members that have forgotten nothing, and have no entry that the survivor lacks. A backup is no evidence."""
+    own, bootstrapped = survey.node(survivor).log, rebootstrapped(survey)
+    candidates = []
+    for each in candidates_of(survey, RecoverOptions()):
+        node = survey.node(each.host)
+        is_member = own is not None and each.log.cluster_id == own.cluster_id and not read_from_backup(node)
+        if is_member and each.honest and each.host not in bootstrapped and not has_forgotten_entries(node):
+            candidates.append(each)
+    choice = choose_survivor(candidates, {}, survivor)
+    if own is None or isinstance(choice, NoChoice):
+        return set()
+    disqualified = {each.host for each in choice.aside}
+    return {each.log.node_id for each in candidates if each.host not in disqualified and each.log.last <= own.last}
+
+
+@dataclass(frozen=True)
+class Attempt:
+    """The plan that a recovery is applying, and what it was made from. `is_fenced`: its survivor was chosen from final logs."""
+
+    survey: Survey
+    diagnosis: Diagnosis
+    plan: Plan
+    is_fenced: bool = False
+
+    @property
+    def survivor(self) -> str | None:
+        """The host from which the plan rebuilds the cluster, if it does."""
+        return self.plan.survivor if self.plan.remedy is Remedy.RESET else None
+
+    def is_rebuilding(self, now: Survey) -> bool:
+        """Return whether the survivor has yet to get the data of the new cluster, so that none of its members has run."""
+        if self.survivor is None or (self.is_fenced and now.healthy):
+            return False
+        return not adopted(now.node(self.survivor), self.plan.run)
+
+    def keeps_every_write(self, now: Survey, fresh: Attempt) -> bool:
+        """Return whether a new plan loses no write beyond those that the operator has accepted to lose with this one."""
+        if not set(fresh.plan.given_up) <= set(self.plan.given_up):
+            return False
+        if self.is_rebuilding(now):
+            # Until every etcd is stopped, the failed host may have acknowledged writes that the survivor lacks.
+            is_as_proven = (
+                self.is_fenced or _is_complete(fresh.diagnosis.choice) or not _is_complete(self.diagnosis.choice)
+            )
+            return is_as_proven and (fresh.plan.run, fresh.survivor) == (self.plan.run, self.survivor)
+        if fresh.survivor is None or not fresh.is_rebuilding(now):
+            return True  # the members keep their data, and Raft keeps every write
+        return has_every_write(now, fresh.survivor)
+
+
+def _is_complete(choice: Choice | None) -> bool:
+    return choice is not None and choice.proof is ProofKind.COMPLETE and not choice.loses
+
+
+# --- what happens to the failed hosts ---
+
+
+def setting_aside(ctx: PlanContext, *, backs_up: bool) -> list[Stage]:
+    """Return the stages that stop etcd for good on the hosts in `ctx.left_out`, and with `backs_up` move its data away."""
+    backups = back_up_left_out(ctx) if backs_up else {}
+    lanes = []
+    for node in ctx.reachable:
+        if node.name not in ctx.left_out:
+            continue
+        ours = temporary_instance(ctx, node)
+        lane: list[Step] = [RemoveLeftover(*ctx.where(node), ours, ctx.run)] if ours is not None else []
+        lane += [*fence(ctx, node), *backups.get(node.name, ())]
+        if (lane or backs_up) and ctx.run_dir(node) is None:
+            manifest = base_manifest(ctx, Remedy.REPAIR.value, "")
+            lane.insert(0, OpenRun(*ctx.where(node), manifest, tuple(each.id for each in node.theirs)))
+        lanes.append(lane)
+    hosts = ", ".join(lane[0].node for lane in lanes if lane)
+    title = (
+        _("Stop etcd and back up its data on {hosts}", hosts=hosts)
+        if backs_up
+        else _("Stop etcd on {hosts}", hosts=hosts)
+    )
+    everyone = frozenset(node.name for node in ctx.survey.nodes)
+    stages = units_of_plan(ctx).around(
+        [stage("leave-out", title, lanes)], spared=everyone, alone=everyone, release=False
+    )
+    return [replace(part, essential=frozenset()) for part in stages if part is not None]
+
+
+def closing(ctx: PlanContext) -> Stage | None:
+    """Return the stage that ends the run on the hosts in `ctx.left_out`, which the later plans do not see."""
+    nodes = [node for node in ctx.reachable if node.name in ctx.left_out]
+    lanes = [[*resume_rolling_snapshots(ctx, node), FinishRun(*ctx.where(node))] for node in nodes]
+    return stage("finish", _("Mark the run as finished"), lanes)
+
+
+def removing(ctx: PlanContext) -> Stage | None:
+    """Return the stage that removes the members of the hosts in `ctx.left_out` from a cluster that has a quorum."""
+    contact = next((node for node in ctx.survey.healthy if own_container(ctx.survey, node)), ctx.survey.healthy[0])
+    members = [member for member in live_seats(ctx.survey, ctx.survey.healthy) if member.host in ctx.left_out]
+    steps = [remove_dead(ctx, member, contact) for member in members]
+    title = _("Remove {hosts}", hosts=", ".join(member.label for member in members))
+    return stage("remove", title, [steps], [contact.name])

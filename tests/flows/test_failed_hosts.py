@@ -1,0 +1,175 @@
+"""A host that fails during a run is left out only where no write can be lost and no second cluster can form."""
+
+from dataclasses import replace
+
+import pytest
+
+from fleetrecover import steps as s
+from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.errors import CommandFailed, StoppedPartWay, Unreachable
+from fleetrecover.flows.observe import look
+from fleetrecover.flows.recover import recover
+from fleetrecover.planning._failed_hosts import has_every_write
+from fleetrecover.planning.ending import LastLook, ending
+from fleetrecover.planning.fingerprint import fingerprint
+from fleetrecover.records.saved_plan import SavedPlan
+from fleetrecover.report.confirmation import consequences
+from tests.flows.test_endings import PANIC, env, fail_once, with_stopped_member
+from tests.planning.builders import with_node
+from tests.worlds import outage_series
+from tests.worlds.builders import off, on, product, say, serving, wiped  # noqa: F401 - product is a fixture
+from tests.worlds.regressions import available
+from tests.worlds.step_effects import Hands
+from tests.worlds.world import World
+
+
+def cluster(version: str = "3.4.23", size: int = 3) -> World:
+    return outage_series.serving(size, serving(1).dice, 5, version)
+
+
+def before_step(monkeypatch, kind, node, deed):
+    """Do something to the world just before that host's first step of that kind."""
+    do, pending = Hands.do, [deed]
+
+    def doing(hands, step):
+        if isinstance(step, kind) and step.node == node and pending:
+            pending.pop()()
+            hands.world.settle()
+        return do(hands, step)
+
+    monkeypatch.setattr(Hands, "do", doing)
+
+
+def has_all_writes(world: World) -> bool:
+    return all(world.acknowledged <= world.host(f"n{number}").disk.writes for number in available(world))
+
+
+@pytest.mark.parametrize("version", ["3.3.25", "3.4.23"])
+@pytest.mark.parametrize("method", ["reseed", "reset"])
+@pytest.mark.parametrize("broken", [("n2",), ("n2", "n3")])
+def test_the_rest_serve_and_the_same_command_adds_the_mended_hosts(broken, method, version):
+    world = cluster(version)
+    wiped(world, "n2", "n3")
+    for name in broken:
+        world.host(name).is_broken = True
+    world.is_busy = True
+    report = recover(env(world), RecoverOptions(method=method))
+    assert (report.outcome, report.exit_code, report.missing, report.dead) == ("recovered", 10, broken, ())
+    assert all(f"{name}: " in report.next.partition("Left out:")[2] for name in broken)
+    assert len(available(world)) == 3 - len(broken) and has_all_writes(world)
+    assert not any(world.host(name).disk or world.host(name).named("etcd") for name in broken)
+    for name in broken:
+        world.host(name).is_broken = False
+    assert say(world, "recover").code == 0
+    assert available(world) == {1, 2, 3} and has_all_writes(world)
+
+
+def test_the_second_voter_of_two_is_left_out_although_it_is_unreachable(monkeypatch):
+    world = cluster("3.3.25")
+    wiped(world, "n2", "n3")
+    world.is_busy = True
+    before_step(monkeypatch, s.AddMember, "n3", lambda: world.power(world.host("n2"), "cut"))
+    report = recover(env(world), RecoverOptions(method="reset"))
+    assert (report.exit_code, report.missing) == (10, ("n2",))
+    assert available(world) == {1, 3} and has_all_writes(world)
+
+
+def test_two_unreachable_voters_of_three_are_not_left_out(monkeypatch):
+    """They serve beyond the partition."""
+    world = cluster()
+    wiped(world, "n2", "n3")
+    before_step(
+        monkeypatch, s.AwaitQuorum, "n1", lambda: [world.power(world.host(name), "cut") for name in ("n2", "n3")]
+    )
+    assert say(world, "recover").code == 21
+    assert available(world) == set()
+
+
+def test_a_survivor_that_may_lack_a_write_of_the_failed_hosts_is_not_recovered_from():
+    world = cluster()
+    world.power(world.host("n1"), "cut")
+    world.settle()
+    world.client_writes(3)
+    for host in world.hosts:
+        host.change(host.containers[0].id, restart_policy="no")
+    off(world, "n1", "n2", "n3")
+    on(world, "n1", "n2", "n3")
+    assert [has_every_write(world.survey(), name) for name in ("n1", "n2")] == [False, True]
+    off(world, "n3")
+    assert [has_every_write(world.survey(), name) for name in ("n1", "n2")] == [False, True]
+    off(world, "n1")
+    assert not has_every_write(world.survey(), "n2")
+
+
+def test_a_host_whose_log_made_the_proof_is_not_left_out_before_it_is_stopped(monkeypatch):
+    world = cluster()
+    wiped(world, "n3")
+    for host in world.hosts:
+        host.change(host.containers[0].id, restart_policy="no")
+    off(world, "n1", "n2", "n3")
+    on(world, "n1", "n2", "n3")
+    survivor = say(world.copy(), "diagnose").choices[0].survivor
+    [other] = {"n1", "n2"} - {survivor}
+    lost_early, lost_late = world.copy(), world.copy()
+    with monkeypatch.context() as patch:
+        before_step(patch, s.Fence, other, lambda: off(lost_early, other))
+        assert say(lost_early, "recover", survivor=survivor).code == 21
+    before_step(monkeypatch, s.SeedData, other, lambda: off(lost_late, other))
+    report = say(lost_late, "recover", survivor=survivor).report
+    assert (report.exit_code, report.missing, report.revision.bump) == (10, (other,), 0)
+    assert has_all_writes(lost_late)
+
+
+def test_a_saved_plan_never_deviates():
+    world = cluster()
+    wiped(world, "n2", "n3")
+    world.host("n2").is_broken = True
+    options = RecoverOptions(method="reset")
+    survey, diagnosis, plan = look(env(world), options)
+    assert "left out" in dict(consequences(survey, diagnosis, plan))["On failure"][0]
+    assert "stops" in dict(consequences(survey, diagnosis, replace(plan, exact=True)))["On failure"][0]
+    with pytest.raises(StoppedPartWay, match="still to do: n2"):
+        recover(env(world), options, agreed=SavedPlan(run=plan.run, fingerprint=fingerprint(survey, plan)))
+    assert world.host("n2").kept[plan.run].finished is False
+
+
+def test_a_member_is_replaced_if_only_the_failed_step_has_seen_its_panic(monkeypatch):
+    world = with_stopped_member()
+    fail_once(monkeypatch, s.StartOriginal, lambda step: CommandFailed(step.node, PANIC, exit_code=1))
+    answer = say(world, "recover")
+    assert (answer.code, [plan.joins for plan in answer.plans]) == (0, [(), ("n3",)])
+
+
+def test_a_host_that_responds_again_is_not_left_out(monkeypatch):
+    world = cluster()
+    wiped(world, "n2", "n3")
+    before = Hands.do
+    failures = [Unreachable("n2", "no route to host")]
+
+    def doing(hands, step):
+        if isinstance(step, s.SeedData) and step.node == "n2" and failures:
+            raise failures.pop()
+        return before(hands, step)
+
+    monkeypatch.setattr(Hands, "do", doing)
+    assert say(world, "recover").code == 0
+
+
+def test_a_member_that_only_answers_reads_is_not_said_to_take_writes():
+    survey = with_node(serving(1).survey(), "n1", alarms=None)
+    message, __ = ending(StoppedPartWay("it failed"), LastLook(survey=survey), "r1")
+    assert "No member takes writes" in message
+
+
+@pytest.mark.parametrize(
+    ("version", "size", "pauses"), [("3.3.25", 2, True), ("3.3.25", 3, False), ("3.4.23", 2, False)]
+)
+def test_the_plan_says_that_writes_pause_only_if_a_second_voter_is_added(version, size, pauses):
+    world = cluster(version, 3)
+    dead = ("n2", "n3") if size == 2 else ("n3",)
+    off(world, *dead)
+    assert say(world, "recover", *dead).code == 10
+    wiped(world, dead[0])
+    on(world, dead[0])
+    [said] = dict(consequences(*look(env(world), RecoverOptions(frozenset(dead[1:])))))["Downtime"]
+    assert said.startswith("writes pause while n2" if pauses else "none")
