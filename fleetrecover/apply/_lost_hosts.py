@@ -58,6 +58,8 @@ def _status(error: RemoteError, *, serving: bool, left: float, expendable: bool)
     cluster = _("The cluster takes writes.") if serving else _("The cluster takes no writes.")
     if expendable:
         waiting = _("Waiting up to {seconds:.0f} s, then continuing without {host}.", seconds=left, host=error.host)
+        way_out = _("Ctrl-C stops the run, and the same command with `--dead {host}` resumes it.", host=error.host)
     else:
         waiting = _("Waiting up to {seconds:.0f} s.", seconds=left)
-    return joined(" ", (lost, cluster, waiting, _("Ctrl-C stops the run, and the same command resumes it.")))
+        way_out = _("Ctrl-C stops the run, and the same command resumes it once {host} is back.", host=error.host)
+    return joined(" ", (lost, cluster, waiting, way_out))

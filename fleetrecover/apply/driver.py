@@ -237,7 +237,7 @@ class Driver:
         return replace(policy, retry_on=retry_on)
 
     def _lost_hosts(self) -> LostHosts:
-        patience = limits.RECONNECT.total * self.survey.fleet.ssh.stretch
+        patience = RECONNECT_POLICY.tries.total * self.survey.fleet.ssh.stretch
         return LostHosts(patience, self.clock, self.events.note, self._takes_writes, self.is_expendable)
 
     def _takes_writes(self, without: str) -> bool:

@@ -142,4 +142,7 @@ def has_passed(survey: Survey, host: str, error: FleetRecoverError) -> bool:
 
 def later_run_note(run: str) -> str:
     """Return what the operator has to know about a run that has rebuilt the cluster without a failed host."""
-    return _("Run {run} restored the quorum after the failure. Undo it first, and clean it too.", run=short_id(run))
+    return _(
+        "Run {run} restored the quorum after the failure, and has backups of its own. A rollback begins with that run.",
+        run=short_id(run),
+    )

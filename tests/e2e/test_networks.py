@@ -100,7 +100,7 @@ def test_a_recovery_survives_a_jump_host_outage(fleet: Fleet, tmp_path: Path) ->
         out, err = running.communicate(timeout=300)
         assert running.returncode == 0, err
         assert json.loads(out)["outcome"] == "recovered"
-        assert "re-checking the node before continuing (timeout" in err
+        assert "re-checking the node before continuing" in err
         assert proxy.dropped
     for host in lab.hosts:
         assert lab.client().verify(written, host.name).whole
@@ -176,7 +176,7 @@ def test_a_joiner_with_a_frozen_sshd_is_left_out_and_added_by_the_next_recover(f
     lab.shell("etcd3", f"kill -STOP {' '.join(pids)}")
     try:
         out, err = running.communicate(timeout=900)
-        assert running.returncode == 21, err
+        assert running.returncode == 10, err
         assert list(json.loads(out)["left_out"]) == ["etcd3"]
     finally:
         lab.shell("etcd3", f"kill -CONT {' '.join(pids)}")

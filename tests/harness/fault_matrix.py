@@ -342,7 +342,12 @@ def try_cell(lab: Lab, cell: Cell) -> Finding | None:
         for name in HOSTS:
             mend(lab, name, cell.shape)
         healed = Fault(lab.name, elsewhere=cell.elsewhere, hash_file=str(before), shape=cell.shape)
-        if code != 0:
+        if code == 10:
+            # The run has left the host out. Its last advice brings that back.
+            advised = re.findall(r"`fleetrecover (recover[^`]*)`", " ".join(said.split()))[-1]
+            code, said = run(lab, healed, *advised.split(), "--yes", lab.name)
+            codes.append(code)
+        elif code != 0:
             # The fault has stopped the first run. One more must finish it.
             code, said = run(lab, healed, *job.words, "--yes", lab.name)
             codes.append(code)

@@ -25,7 +25,6 @@ from fleetrecover.apply import driver as lane
 from fleetrecover.cli import root
 from fleetrecover.commands.base import LOST_HOLD
 from fleetrecover.errors import RemoteError
-from fleetrecover.flows import recover_run
 from fleetrecover.lab import Lab
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.records.results import StepResult
@@ -256,7 +255,6 @@ def wrap(fault: Fault) -> None:
     if fault.kind not in ("kill", "none") and fault.mend_after is None:
         for where, name, total in (
             (driver, "RECONNECT", 6.0),
-            (recover_run, "RECONNECT", 6.0),
             (membership, "PROMOTE", 15.0),
         ):
             quick = replace(getattr(limits, name), total=total)
