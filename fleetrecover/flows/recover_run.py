@@ -60,7 +60,18 @@ from fleetrecover.planning.ending import remaining_work
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.units import HOLD
 from fleetrecover.records.results import RecoveryReport, StepResult
-from fleetrecover.steps import AddMember, Adopt, AdoptSeed, AssemblePair, DisarmAlarm, FinishRun, FreeSpace, Stage, Step
+from fleetrecover.steps import (
+    AddMember,
+    Adopt,
+    AdoptSeed,
+    AssemblePair,
+    DisarmAlarm,
+    FinishRun,
+    FreeSpace,
+    KeepData,
+    Stage,
+    Step,
+)
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kubernetes import await_servers, query_control_plane
 from fleetrecover.survey.verify import foretell, reads_all, verify
@@ -239,7 +250,7 @@ class RecoveryRun:
             current.plan.method is not None and current.plan.method.name == RESEED and not current.is_rebuilding(seen)
         )
         needs_survivor = current.survivor in failed and not has_copies and not writable_members(seen)
-        if not failed or needs_survivor or not can_do_without(seen, {*self._left_out.errors, *failed}):
+        if not failed or needs_survivor or not self._is_only_cluster(current, seen, failed):
             return None
         return self._plan_without(current, self._left_out.stop(seen, failed, current.plan.run), failed)
 
@@ -265,7 +276,7 @@ class RecoveryRun:
         # Without a plan, the failed host was the only one with work left, and is no member.
         plan = plan or replace(applied, remedy=Remedy.FINISH, stages=(), closing=None)
         fresh = Attempt(survey, diagnosis, plan, is_fenced=is_rebuilding and current.is_fenced)
-        if not can_do_without(seen, {*self._left_out.errors, *failed}) or not current.keeps_every_write(seen, fresh):
+        if not self._is_only_cluster(current, seen, failed) or not current.keeps_every_write(seen, fresh):
             return None
         if applied.remedy is plan.remedy is Remedy.REPAIR and set(plan.joins) - set(applied.joins):
             self.confirm_replacement(survey, diagnosis, plan)
@@ -277,6 +288,13 @@ class RecoveryRun:
         self.failures.clear()
         self.prepare(survey, plan)
         return fresh
+
+    def _is_only_cluster(self, current: Attempt, seen: Survey, failed: Failures) -> bool:
+        """Return whether members remain beside the failed hosts, and the absent hosts cannot form a second cluster."""
+        moved = {each.node for each in self.outcomes if each.ok and each.step == KeepData.__name__}
+        return can_do_without(seen, {*self._left_out.errors, *failed}) and not current.could_serve_elsewhere(
+            seen, moved
+        )
 
     def _look(self, options: RecoverOptions, run: str, failed: Failures) -> tuple[Survey, Diagnosis, Plan | None]:
         """Survey and plan without the hosts that are left out, and without the `failed` ones."""

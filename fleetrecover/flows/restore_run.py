@@ -9,7 +9,7 @@ from functools import partial
 
 from fleetrecover import limits
 from fleetrecover import steps as s
-from fleetrecover.apply.driver import REFUSALS, Driver
+from fleetrecover.apply.driver import REFUSALS, Driver, stopped
 from fleetrecover.apply.handlers import RESTORE
 from fleetrecover.apply.restore import send_snapshot, trial_boot
 from fleetrecover.apply.start import let_go
@@ -243,6 +243,9 @@ class RestoreRun:
             if planned.name in ("quorum", RELEASE):
                 self._run_stage(driver, plan, planned)
             return
+        for error in failed.values():
+            if isinstance(error, RemoteError) and error.host in plan.dead:  # it is back, so no member was started
+                raise stopped(stage, error).after(failed, undoable=True)
         if failed and (planned.name != "start" or not self._leave_out(driver.survey, plan, stage, failed)):
             self.failures.update(failed)
 
@@ -262,6 +265,8 @@ class RestoreRun:
         if (
             not failures or is_untested or stage.name == "open"
         ):  # nothing is stopped, and the fault may be the snapshot's
+            return False
+        if self.failures:  # an earlier failure was not safe to leave out
             return False
         seen = self._left_out.survey()
         remaining = [name for name in plan.targets if name not in self._left_out.errors]

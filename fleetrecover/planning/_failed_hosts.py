@@ -168,11 +168,26 @@ class Attempt:
             return False
         return not adopted(now.node(self.survivor), self.plan.run)
 
+    def could_serve_elsewhere(self, now: Survey, moved: Collection[str]) -> bool:
+        """Return whether a host that was lost has data with which it and other absent hosts are a quorum.
+
+        That data may be of an earlier cluster, or of a side that is given up. The hosts in `moved` have it in their backups.
+        """
+        present = [node.name for node in now.nodes if node.accessible]
+        for node in self.survey.nodes:
+            if node.name in present or node.name in moved or node.log is None or not node.has_member:
+                continue
+            if could_form_quorum(members_of(self.survey, node.log.configuration_at_end), present):
+                return True
+        return False
+
     def keeps_every_write(self, now: Survey, fresh: Attempt) -> bool:
         """Return whether a new plan loses no write beyond those that the operator has accepted to lose with this one."""
         if not set(fresh.plan.given_up) <= set(self.plan.given_up):
             return False
         if self.is_rebuilding(now):
+            if self.survey.healthy and not self.is_fenced:
+                return False  # members were serving, and may have committed writes without the survivor
             # Until every etcd is stopped, the failed host may have acknowledged writes that the survivor lacks.
             is_as_proven = (
                 self.is_fenced or _is_complete(fresh.diagnosis.choice) or not _is_complete(self.diagnosis.choice)

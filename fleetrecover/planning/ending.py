@@ -81,7 +81,7 @@ def _availability(survey: Survey) -> str:
             writable=writable,
         )
     if survey.healthy:
-        return _("No member takes writes: reads succeed, but nothing is committed.")
+        return _("No member is known to take writes: reads succeed, but no request was committed.")
     unseen = [node.name for node in survey.nodes if not node.accessible]
     if unseen:
         return _("No member is known to take writes ({hosts} could not be checked).", hosts=", ".join(unseen))

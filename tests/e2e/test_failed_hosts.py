@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import signal
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -10,6 +11,7 @@ import pytest
 from fleetrecover.lab import Lab
 from tests.e2e.conftest import Fleet
 from tests.e2e.snapshots import saved
+from tests.e2e.test_networks import until
 from tests.e2e.tool import Ran, Tool
 from tests.e2e.witness import Witness
 
@@ -114,3 +116,19 @@ def test_a_host_whose_peer_port_is_rejected_is_not_added(fleet: Fleet) -> None:
             lab.shell("etcd2", f"iptables -D {FIREWALL}")
         assert_left_out(witness, ran, ("etcd2",), "cannot connect to its peer port", witness.acknowledged)
         assert "restored the quorum after the failure" not in ran.out, "it was never lost"
+
+
+def test_the_survivor_is_not_started_if_a_dead_host_has_come_back(fleet: Fleet) -> None:
+    lab, tool = fleet(3)
+    lab.flush()
+    lab.power_off("etcd2", "etcd3")
+    running = tool.start("recover", "--dead", "etcd2,etcd3", "--yes", lab.name)
+    until(tool, "intent", step="KeepData")
+    running.send_signal(signal.SIGSTOP)
+    lab.power_on("etcd2")
+    running.send_signal(signal.SIGCONT)
+    said = " ".join(running.communicate(timeout=600)[1].split())
+    assert running.returncode == 21, said
+    assert "etcd2: it was declared dead, but responds now" in said and "leave --dead etcd2 out" in said
+    assert "etcd" not in lab.shell("etcd1", "docker ps --format '{{.Names}}'").split()
+    assert tool.recover(lab.name, "--dead", "etcd3").document["missing"] == ["etcd3"]

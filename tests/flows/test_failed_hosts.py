@@ -85,6 +85,16 @@ def test_two_unreachable_voters_of_three_are_not_left_out(monkeypatch):
     assert available(world) == set()
 
 
+@pytest.mark.parametrize(("kind", "code"), [(s.KeepData, 21), (s.Join, 10)])
+def test_a_lost_host_is_not_left_out_while_it_and_a_dead_one_have_the_old_data(kind, code, monkeypatch):
+    world = cluster()
+    off(world, "n2", "n3")
+    assert say(world, "recover", "n2", "n3").code == 10
+    on(world, "n2")
+    before_step(monkeypatch, kind, "n2", lambda: world.power(world.host("n2"), "cut"))
+    assert say(world, "recover", "n3").code == code
+
+
 def test_a_survivor_that_may_lack_a_write_of_the_failed_hosts_is_not_recovered_from():
     world = cluster()
     world.power(world.host("n1"), "cut")
@@ -158,7 +168,7 @@ def test_a_host_that_responds_again_is_not_left_out(monkeypatch):
 def test_a_member_that_only_answers_reads_is_not_said_to_take_writes():
     survey = with_node(serving(1).survey(), "n1", alarms=None)
     message, __ = ending(StoppedPartWay("it failed"), LastLook(survey=survey), "r1")
-    assert "No member takes writes" in message
+    assert "No member is known to take writes" in message
 
 
 @pytest.mark.parametrize(
