@@ -577,12 +577,18 @@ class _Planner:
             back=tuple(self.back),
             races=any(map(self.may_race, self.coming)),
             lacks_data=bool(volumes),
-            retained=volumes_to_retain(self.history, writes),
+            retained=self.retained(writes),
             grants=grants(self.history, writes),
             equal=tuple(self.equal),
             uids=self.uids,
             adopted=frozenset(self.adopted),
         )
+
+    def retained(self, writes: Sequence[KeyWrite]) -> frozenset[bytes]:
+        """Return the volumes to write with Retain. A live one that already has the policy Delete keeps it."""
+        volumes = volumes_to_retain(self.history, writes)
+        live = self.cluster.values(volumes.intersection(self.conflicts))
+        return frozenset(key for key in volumes if not objects.loses_its_data(live.get(key, b"")))
 
     def unresolved(self, key: bytes) -> Conflict:
         """Return a conflict that stays, with its reason and its steps."""

@@ -170,6 +170,14 @@ def test_a_reclaim_policy_is_put_back_only_to_retain_and_named_otherwise(story, 
     assert not objects.loses_its_data(live(story, VOLUME)) and plan.is_partial == (then == "Delete")
 
 
+@pytest.mark.parametrize("now", ["Delete", "Retain"])
+def test_putting_back_a_volumes_label_leaves_its_live_reclaim_policy(story, now):
+    at = story.put(VOLUME, spec=volume_spec(CLAIM, "Delete"), labels={"backup": "daily"})
+    story.put(VOLUME, spec=volume_spec(CLAIM, now))
+    assert names(rescue(story, only(VOLUME), at, replace=True)) == [VOLUME]
+    assert objects.loses_its_data(live(story, VOLUME)) == (now == "Delete")
+
+
 def test_a_replica_set_that_differs_is_named_only_if_it_was_asked_for_by_name(story):
     story.put(WEB)
     at = story.put("replicasets/shop/r", controller=WEB, spec=number_field(1, 2))
