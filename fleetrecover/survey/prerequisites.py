@@ -13,6 +13,7 @@ from fleetrecover.cluster.instances import files_on_host
 from fleetrecover.cluster.members import host_of_url
 from fleetrecover.cluster.obstacles import ROOT, misnamed_certificate, not_supplied
 from fleetrecover.commands import evidence, probes
+from fleetrecover.commands._hosts import missing_user
 from fleetrecover.commands.base import Probe
 from fleetrecover.errors import Unsupported
 from fleetrecover.facts import Certificate, Container, NodeFacts, Survey
@@ -59,6 +60,8 @@ def prerequisite_probes(fleet: Fleet, host: Host, instance: Container | None) ->
         paths.update(_named_paths(fleet, host, instance))
     if named := sorted(filter(None, paths)):
         wanted["paths"] = probes.missing_files(named)
+    if (user := missing_user(instance)) is not None:
+        wanted["user"] = user
     if instance.id and kind_of(fleet, host) == "static-pod":  # unlike a container, a manifest does not keep its image
         wanted["image"] = rt.has_image(instance.image)
     if not instance.id and named_by_unit(fleet, host):
@@ -96,6 +99,7 @@ def with_prerequisites(fleet: Fleet, reader: NodeReader, node: NodeFacts, instan
         node,
         certificates=_with_peer_hosts(fleet, node, instance),
         missing_paths=tuple(found.get("paths") or ()) if is_root else (),
+        missing_user=found.get("user") or "",
         lacks_image=lacks_image,
         other_etcd=(found.get("program") or "") if lacks_image else "",
     )
