@@ -358,7 +358,8 @@ def test_the_survivor_is_destroyed_and_then_another_host_during_the_undo():
     plan = o.recover(fault=fault("burn", "n3", when=has_part("original", "n3"))).plans[-1]
     o.run(Command("undo", run=plan.run, whatever=True), fault("burn", "n1", when=lambda _: True))
     assert plan.survivor == "n3" and o[3].gone and o[1].gone
-    assert "fleetrecover snapshot" in o.ends_as("escalated").why
+    # n2's backup is offered before a snapshot.
+    assert "undo" in [answer.command.verb for answer in o.ends_as().answers] and available(o.world) == {2}
 
 
 @pytest.mark.parametrize(("seed", "foreign_hosts"), [(44033945, 2), (44034199, 1)])
