@@ -26,8 +26,7 @@ from fleetrecover.facts import (
 )
 from fleetrecover.language import _
 from fleetrecover.model import Fleet
-from fleetrecover.runtime import Listed, runtime_of, starters, wanted_name
-from fleetrecover.runtime.portable import _passwords
+from fleetrecover.runtime import Listed, _passwords, runtime_of, starters, wanted_name
 from fleetrecover.survey.data_files import files_to_assess, first_data_probes, read_data
 from fleetrecover.survey.prerequisites import (
     certificate_files,
