@@ -105,7 +105,7 @@ def _blocked_only_by(survey: Survey, options: RecoverOptions, diagnosis: Diagnos
     if diagnosis.cause is None or diagnosis.cause.code != UNACCOUNTED.code:
         return ()
     silent = tuple(node.name for node in survey.nodes if not ssh_responds(node) and node.name not in options.dead)
-    if not silent or not any(map(ssh_responds, survey.nodes)):
+    if not silent or options.survivor in silent or not any(map(ssh_responds, survey.nodes)):
         return ()
     with_them = diagnose(*with_runs(survey, replace(options, dead=options.dead | set(silent))))
     return () if with_them.remedy is Remedy.BLOCKED or with_them.refusal is not None else silent
