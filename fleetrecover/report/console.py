@@ -391,7 +391,7 @@ def print_verification(out: Console, verification: Verification, *, whole: bool,
 
 
 def _result(report: RecoveryReport) -> str:
-    members = report.hosts - len(report.missing)
+    members, total = report.hosts - len(report.missing), report.hosts + len(report.outside)
     if report.outcome != "recovered" or report.judgement is None:
         return _(
             "Run {run}: {outcome}{shortfall}",
@@ -400,15 +400,13 @@ def _result(report: RecoveryReport) -> str:
             shortfall=shortfall(members, len(report.missing)),
         )
     if report.cause_remains:
-        return _(
-            "{members} of {hosts} members are available, but the cause remains.", members=members, hosts=report.hosts
-        )
+        return _("{members} of {hosts} members are available, but the cause remains.", members=members, hosts=total)
     hashes = _(", hashes match") if report.judgement.hash_equal and members > 1 else ""
     raised = _(" (raised)") if report.revision is not None and report.revision.bump else ""
     return _(
         "Recovered: {members} of {hosts} members healthy at revision {revision_after}{raised}{hashes}.",
         members=members,
-        hosts=report.hosts,
+        hosts=total,
         revision_after=report.revision_after,
         raised=raised,
         hashes=hashes,
