@@ -20,6 +20,7 @@ from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.rules.hosts import obstacle
 from fleetrecover.diagnosis.rules.reachability import Again
 from fleetrecover.diagnosis.rules.symptoms import INCURABLE, WRONG_OWNER
+from fleetrecover.diagnosis.rules.unknown import _given_up_disk_findings
 from fleetrecover.diagnosis.suggestions import RECOVER, Rerun, suggest, with_dead
 from fleetrecover.diagnosis.verification import CheckResult
 from fleetrecover.errors import (
@@ -212,6 +213,7 @@ def remaining_work(
         lines.append(_("Left out: {reasons}.", reasons=by_host(reasons)))
     if second_cluster:
         lines.append(_("{sentence}.", sentence=second_cluster_warning(second_cluster)))
+    steps = [*(each.advice for each in _given_up_disk_findings(first)), *steps]
     title = _("Left to do:")
     if steps:
         lines.append(numbered(title, steps))
