@@ -67,6 +67,15 @@ def read_certificate(found: CertificateBytes, now: datetime) -> Certificate:
     )
 
 
+def _is_authority(pem: bytes) -> bool:
+    """Return whether a file's first certificate can issue others. One of version 1 can if it has signed itself."""
+    cert, __ = _load(pem)[0]
+    try:
+        return cert.extensions.get_extension_for_class(x509.BasicConstraints).value.ca
+    except x509.ExtensionNotFound:
+        return cert.issuer == cert.subject
+
+
 def _authorities(bundle: bytes) -> tuple[str, ...]:
     """Identify the CAs of a file by their keys: different CAs often have one name, and a renewed CA keeps its key."""
     try:

@@ -1,4 +1,4 @@
-"""Plan the installation of the certificates that another host or `--like cluster.rkestate` supplies."""
+"""Plan the installation of the certificates that another host, `--like cluster.rkestate` or the database supplies."""
 
 from __future__ import annotations
 
@@ -6,10 +6,11 @@ from collections.abc import Sequence
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.instances import own_container
-from fleetrecover.facts import Definition
+from fleetrecover.facts import Definition, NodeFacts
 from fleetrecover.language import _
 from fleetrecover.planning.context import PlanContext
-from fleetrecover.planning.ownership import data_owner
+from fleetrecover.planning.ownership import SUBORDINATE, data_owner
+from fleetrecover.runtime import _names_a_user
 
 _AFTER_THE_FENCE = (s.KeepData, s.KeepElsewhere, s.Quarantine, s.BootSeed, s.BumpSeed, s.AdoptRestored, s.AddMember)
 _STARTS = (s.StartOriginal, s.StartRebuilt, s.StartNew, s.Join, s.AwaitQuorum)
@@ -27,8 +28,8 @@ def with_certificates(
     for node in ctx.reachable:
         if node.supplied_files and node.name not in ctx.left_out:
             own = own_container(ctx.survey, node) or next(iter(instances), None)
-            owner = data_owner(own.spec if own is not None else model, node, ctx.survey.nodes)
-            source = node.donor or ctx.options.like or ""
+            owner = _key_owner(own.spec if own is not None else model, node, ctx.survey.nodes)
+            source = node.donor or node.stored_state or ctx.options.like or ""
             steps.append(
                 s.InstallCertificates(*ctx.where(node), source, node.supplied_files, owner, from_host=bool(node.donor))
             )
@@ -45,6 +46,17 @@ def with_certificates(
     installing = s.stage("certificates", title, [[step] for step in steps], [step.node for step in steps])
     at = next((at for at, part in enumerate(stages) if part is not None and _comes_later(part)), len(stages))
     return [*stages[:at], installing, *stages[at:]]
+
+
+def _key_owner(definition: Definition | None, node: NodeFacts, others: Sequence[NodeFacts]) -> str:
+    """Return the owner of a private key: empty for root, unless the definition or its image names a user.
+
+    The owner of a data directory may be anybody, as after a copy by hand. test_a_key_is_roots_unless_etcd_has_a_user
+    """
+    owner = data_owner(definition, node, others)
+    uid = owner.partition(":")[0]
+    is_remapped_root = uid.isdecimal() and int(uid) >= SUBORDINATE and owner == data_owner(definition, node, ())
+    return owner if is_remapped_root or (definition is not None and _names_a_user(definition)) else ""
 
 
 def _comes_later(part: s.Stage) -> bool:

@@ -10,12 +10,13 @@ from datetime import UTC, datetime
 from typing import Any
 
 from fleetrecover.cluster.instances import files_on_host
-from fleetrecover.cluster.members import host_of_url
-from fleetrecover.cluster.obstacles import ROOT, misnamed_certificate, not_supplied
+from fleetrecover.cluster.members import addresses_of, host_of_url
+from fleetrecover.cluster.obstacles import ROOT, _covers, misnamed_certificate, not_supplied
 from fleetrecover.commands import evidence, probes
 from fleetrecover.commands._hosts import missing_user
 from fleetrecover.commands.base import Probe
 from fleetrecover.errors import Unsupported
+from fleetrecover.etcd.config import etcdctl_tls
 from fleetrecover.facts import Certificate, Container, NodeFacts, Survey
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import look_at
@@ -27,7 +28,23 @@ Bundle = Mapping[str, bytes]
 
 
 def certificate_files(fleet: Fleet, host: Host, container: Container) -> tuple[evidence.CertificateFiles, ...]:
-    """Return the host paths of the certificates in an etcd's configuration, with key and CA, without duplicates."""
+    """Return the host paths of etcdctl's and etcd's certificates, with key and CA, without duplicates."""
+    return (*_etcdctl_files(fleet, host, container), *_etcd_files(fleet, host, container))
+
+
+def _etcdctl_files(fleet: Fleet, host: Host, container: Container) -> tuple[evidence.CertificateFiles, ...]:
+    """Return the certificate with which we query an etcd, if it is none of etcd's own, as with Kubespray."""
+    config = container.config
+    if container.spec is None or config is None or container.server is not None:
+        return ()
+    tls = etcdctl_tls(container.spec, config)
+    if tls is None:
+        return ()
+    files = files_on_host(fleet, host, container, tls.cert, tls.key, config.ca_file)
+    return (files,) if files.cert and tls.cert not in (config.cert_file, config.peer_cert_file) else ()
+
+
+def _etcd_files(fleet: Fleet, host: Host, container: Container) -> tuple[evidence.CertificateFiles, ...]:
     config = container.config
     if container.spec is None or config is None:
         return ()
@@ -85,6 +102,10 @@ def with_prerequisites(fleet: Fleet, reader: NodeReader, node: NodeFacts, instan
     """Add what the host lacks for an instance, and the addresses that its peer certificate has to name."""
     if instance is None:
         return node
+    # etcd does not use etcdctl's certificate, so that matters only if it keeps us from querying the member.
+    of_etcdctl = {files.cert for files in _etcdctl_files(fleet, node.host, instance)}
+    kept = (each for each in node.certificates if each.path not in of_etcdctl or each.faults or each.expired)
+    node = replace(node, certificates=tuple(kept))
     wanted = prerequisite_probes(fleet, node.host, instance)
     results = reader.batch(list(wanted.values())) if wanted else []
     found = {}
@@ -147,7 +168,11 @@ def with_instances(
         node = with_prerequisites(fleet, reader, node, instance)
         supplied = tuple(sorted({path for __, paths in completed for path in paths}))
         return replace(
-            node, supplied_files=supplied, donor="", missing_paths=not_supplied(node.missing_paths, supplied)
+            node,
+            supplied_files=supplied,
+            donor="",
+            stored_state="",
+            missing_paths=not_supplied(node.missing_paths, supplied),
         )
 
     fresh = look_at([survey.node(name).host for name in instances], read) if instances else {}
@@ -216,8 +241,11 @@ def _supplied_by_donor(survey: Survey, transport: Transport, node: NodeFacts) ->
     paths = tuple(sorted({fault.path for each in node.certificates for fault in each.faults}))
     for donor in _donors(survey, node):
         theirs = NodeReader(donor.host, transport).read(probe)
-        read = read_certificates(reader, node, list(map(_filled_from, own, theirs)))
+        filled = list(map(_filled_from, own, theirs))
+        read = read_certificates(reader, node, filled)
         if len(read) != len(node.certificates) or not all(map(_is_usable, read)):
+            continue
+        if not all(_may_be_copied(node, paths, *pair) for pair in zip(filled, read, strict=True)):
             continue
         pairs = zip(read, node.certificates, strict=True)
         supplied = replace(
@@ -230,6 +258,36 @@ def _supplied_by_donor(survey: Survey, transport: Transport, node: NodeFacts) ->
         if not misnamed_certificate(supplied):
             return supplied
     return node
+
+
+def _may_be_copied(
+    node: NodeFacts, paths: Sequence[str], found: evidence.CertificateBytes, certificate: Certificate
+) -> bool:
+    """Return whether the only private key among these files that `paths` would copy is the host's own.
+
+    The host that lacks a file chooses its path, so it could name any key of the donor. test_only_the_hosts_own_key_is_copied
+    """
+    from fleetrecover.cluster.certificates import _is_authority  # noqa: PLC0415 - imported while the nodes answer
+
+    files = found.files
+    for path, content in ((files.cert, found.cert), (files.ca, found.ca)):
+        if path in paths and path != files.key and b"PRIVATE KEY" in content:
+            return False
+    if files.key not in paths:
+        return True
+    # Without openssl on the donor, only its name shows whose key it is.
+    stem = posixpath.splitext(files.cert)[0]
+    is_its_key = certificate.key_matches or files.key in (files.cert, f"{stem}-key.pem", f"{stem}.key")
+    return bool(is_its_key) and _names_host(certificate, node) and not _is_authority(found.cert)
+
+
+def _names_host(certificate: Certificate, node: NodeFacts) -> bool:
+    """Return whether a certificate is for one of a host's names or addresses. One without any has only its subject."""
+    peer_hosts = (host for each in node.certificates for host in each.peer_hosts)
+    hosts = {*addresses_of(node), *peer_hosts, node.hostname} - {"", "localhost"}
+    if not certificate.names:
+        return any(f"-{certificate.subject}".endswith(f"-{host}") for host in hosts)
+    return any(_covers(name, host) for name in certificate.names for host in hosts)
 
 
 def _filled_from(own: evidence.CertificateBytes, theirs: evidence.CertificateBytes) -> evidence.CertificateBytes:

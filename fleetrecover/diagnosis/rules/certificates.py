@@ -47,6 +47,12 @@ def start_blocked_by_files(survey: Survey, hosts: tuple[str, ...]) -> Finding | 
     return next(iter(found), None)
 
 
+_FROM_RKE = _(
+    "put the files back from a backup, or give RKE's state file as --like cluster.rkestate. The state of a custom cluster "
+    "is also in Rancher's own cluster, in a Secret of the namespace cattle-system"
+)
+
+
 def _file_finding(survey: Survey, node: NodeFacts, fault: FileFault) -> Finding:
     # `files_missing` adds only mismatched keys to the certificates' own faults. A certificate and its key belong to one
     # node, so a copy from another node would not help.
@@ -75,6 +81,8 @@ def _file_finding(survey: Survey, node: NodeFacts, fault: FileFault) -> Finding:
             )
         elif survey.healthy:
             advice = rke_advice([each.name for each in survey.nodes if not each.healthy])
+    if node.stored_state_problem and not bad:
+        advice = joined(". ", [advice or _FROM_RKE, node.stored_state_problem])
     return BAD_FILE.on(node.name, path=fault.path, problem=fault.what, advice=advice)
 
 
@@ -216,8 +224,8 @@ def certificate_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Yield every finding about a node's certificates."""
     now = (seconds(survey.taken_at) or 0.0) + (node.clock_offset or 0.0)
     yield from file_findings(survey, node)
-    if node.donor:
-        yield _TO_BE_COPIED.on(node.name, paths=", ".join(node.supplied_files), donor=node.donor)
+    if source := node.donor or node.stored_state:
+        yield _TO_BE_COPIED.on(node.name, paths=", ".join(node.supplied_files), donor=source)
     yield from validity_findings(survey, node)
     if node.kubeadm_certificates:
         yield _kubeadm_finding(survey, node)
