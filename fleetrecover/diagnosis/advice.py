@@ -72,11 +72,12 @@ def rke_advice(missing: Sequence[str]) -> str:
     Rancher runs RKE itself, and a node does not show which of the two manages it.
     """
     return ngettext(
-        "With RKE, remove {missing} from cluster.yml and run `{rke_up}` before it returns, then add it and run that again. "
-        "In Rancher, delete that node, then clean it and register it again. Otherwise RKE starts an empty etcd there.",
-        "With RKE, remove {missing} from cluster.yml and run `{rke_up}` before they return, then add them and run that "
-        "again. In Rancher, delete those nodes, then clean them and register them again. Otherwise RKE starts them "
-        "empty, and they can form a second cluster.",
+        "To have Rancher set up {missing} again, delete that node there, then clean and register it. With RKE alone, "
+        "remove {missing} from cluster.yml and run `{rke_up}`, then add it and run that again. RKE starts an empty etcd "
+        "on a host that was not removed first.",
+        "To have Rancher set up {missing} again, delete those nodes there, then clean and register them. With RKE alone, "
+        "remove {missing} from cluster.yml and run `{rke_up}`, then add them and run that again. RKE starts an empty etcd "
+        "on a host that was not removed first.",
         len(missing),
         missing=", ".join(missing),
         rke_up=manual.rke_up(),

@@ -562,7 +562,8 @@ def _policies(survey: Survey, expected: Expectation) -> CheckResult:
     unknown = bool(away) and not wrong
     cure = _("`fleetrecover diagnose` shows why it is unreachable") if unknown else ""
     wrong += [_not_reached(away)] if away else []
-    return CheckResult(_("restart policies"), not wrong, joined("; ", wrong) or description, cure, unknown)
+    detail = joined("; ", wrong) or description
+    return CheckResult(_("restart policies"), not wrong, detail, cure, unknown, unseen=tuple(away))
 
 
 def _describe_policies(found: Mapping[str, Container | None], none: str) -> str:

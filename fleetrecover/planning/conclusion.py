@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from fleetrecover.cluster.members import live_seats
+from fleetrecover.cluster.members import live_seats, quorum
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.diagnosis.advice import is_rke, rke_advice
+from fleetrecover.diagnosis.advice import is_rke
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, ranked, type_of
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
@@ -23,8 +23,9 @@ from fleetrecover.diagnosis.suggestions import for_hosts, suggests_recover
 from fleetrecover.diagnosis.verification import CheckResult, Verification, judge, own_writes, whole_fleet
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RESEED, RESET, Hashes, NodeFacts, Survey
-from fleetrecover.language import N_, _, formatted, joined, ngettext
-from fleetrecover.language.message import numbered
+from fleetrecover.language import N_, _, formatted, joined
+from fleetrecover.language.message import numbered, paragraphs
+from fleetrecover.planning._way_back import way_back
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
 
@@ -69,7 +70,9 @@ def combine(
     checks = tuple(check for check in verification.checks if not check.compares_content or hashes is not None)
     bad = [check for check in checks if not check.ok]
     if diagnosis.verdict is Verdict.HEALTHY and bad:
-        found = [_finding_of(check, hashes) for check in bad]
+        dead = wish.dead if wish is not None else frozenset()
+        news = [check for check in bad if not (check.unknown and check.unseen and dead.issuperset(check.unseen))]
+        found = [_finding_of(check, hashes) for check in news or bad]
         why = _("the cluster has quorum, but {message}", message=joined("; ", (finding.message for finding in found)))
         diagnosis = replace(
             diagnosis, verdict=Verdict.DEGRADED, why=why, findings=ranked([*found, *diagnosis.findings])
@@ -195,23 +198,12 @@ def by_hand(found: Conclusion) -> str:
 
 
 def reduced_cluster_advice(missing: tuple[str, ...], hosts: int, *, rke: bool = False) -> str:
-    """Return the sentence for a cluster that is available on fewer members than the inventory has hosts.
-
-    >>> reduced_cluster_advice(("etcd2", "etcd3"), 3)
-    'The cluster is available on only one member. When etcd2, etcd3 are back (empty disks are fine), run `fleetrecover recover`.'
-    """
+    """Return the state of a cluster that is available on fewer members than the inventory has hosts, and the way back."""
     count = hosts - len(missing)
     on = _("one member") if count == 1 else _("{members} of {total} members", members=count, total=hosts)
-    advice = ngettext(
-        "The cluster is available on only {members}. When {missing} is back (an empty disk is fine), run `fleetrecover "
-        "recover`.",
-        "The cluster is available on only {members}. When {missing} are back (empty disks are fine), run `fleetrecover "
-        "recover`.",
-        len(missing),
-        members=on,
-        missing=", ".join(missing),
-    )
-    return formatted("{} {}", advice, rke_advice(missing)) if rke else advice
+    second_cluster = missing if len(missing) >= quorum(hosts) else ()
+    rest = way_back(missing, second_cluster=second_cluster, through_rke=missing if rke else ())
+    return paragraphs([_("The cluster is available on only {members}.", members=on), rest])
 
 
 @dataclass(frozen=True)

@@ -38,8 +38,7 @@ from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _, formatted, joined, ngettext, term
 from fleetrecover.language.message import Message, numbered, paragraphs
 from fleetrecover.planning._failed_hosts import writable_members
-from fleetrecover.planning.left_out import second_cluster_warning
-from fleetrecover.runtime import manual
+from fleetrecover.planning._way_back import way_back
 from fleetrecover.util.run_names import short_id
 from fleetrecover.util.text import by_host
 
@@ -203,33 +202,35 @@ def remaining_work(
     hosts = [node.name for node in last.nodes]
     broken = [name for name, error in (failed or {}).items() if not isinstance(error, Unreachable)]
     absent = [name for name in missing if name in hosts and name not in unable and name not in broken]
-    steps = _remove_obstacles(first, last, unable, absent)
+    steps = [each.advice for each in _given_up_disk_findings(first)]
+    steps += _remove_obstacles(first, last, unable, absent)
     if broken:
         advice = suggest("remove the cause on {hosts}, then run `{recover}`", hosts=", ".join(broken))
         steps.append(with_dead(advice, tuple(absent)))
-    steps += _bring_back(absent, recover, one_by_one=bool(second_cluster))
-    lines = [_availability(last)]
-    if reasons := {**unable, **{name: error.message for name, error in (failed or {}).items()}}:
-        lines.append(_("Left out: {reasons}.", reasons=by_host(reasons)))
-    if second_cluster:
-        lines.append(_("{sentence}.", sentence=second_cluster_warning(second_cluster)))
-    steps = [*(each.advice for each in _given_up_disk_findings(first)), *steps]
-    title = _("Left to do:")
-    if steps:
-        lines.append(numbered(title, steps))
-        title = _("Or, if RKE or Rancher has to set up {hosts} again:", hosts=", ".join(missing))
-    if missing and is_rke(last):
-        lines.append(numbered(title, _through_rke(missing)))
-    return paragraphs(lines)
+    reasons = {**unable, **{name: error.message for name, error in (failed or {}).items()}}
+    left_out = _("Left out: {reasons}.", reasons=by_host(reasons)) if reasons else ""
+    # Beside a majority, such a host may be new to RKE, and its own step says how to add it.
+    has_own_way = [name for name in unable if _only_rke_can_add(last, first.node(name)) and not _is_minority(last)]
+    through_rke = [name for name in missing if is_rke(last) and name not in has_own_way]
+    rest = way_back(absent, second_cluster=second_cluster, through_rke=through_rke, first=steps, recover=recover)
+    return paragraphs([_availability(last), left_out, rest])
+
+
+def _is_minority(survey: Survey) -> bool:
+    return len(survey.healthy) < quorum(len(survey.nodes))
+
+
+def _only_rke_can_add(survey: Survey, node: NodeFacts) -> bool:
+    """Return whether a host lacks certificates that RKE has to issue."""
+    return is_rke(survey) and bool(files_missing(node)) and not node.containers
 
 
 def _remove_obstacles(first: Survey, last: Survey, unable: Collection[str], absent: Sequence[str]) -> list[str]:
     peer = first.node(last.healthy[0].name) if last.healthy else None
-    is_minority = len(last.healthy) < quorum(len(last.nodes))
     hosts_by_advice: dict[str, list[str]] = {}
     for node in map(first.node, unable):
-        if is_minority and is_rke(last) and files_missing(node) and not node.containers:
-            continue  # only RKE can issue its certificates
+        if _is_minority(last) and _only_rke_can_add(last, node):
+            continue
         found = obstacle(last, node, peer)
         if found is not None and found.advice:
             advice = _with_recover(found.advice)
@@ -244,32 +245,3 @@ def _with_recover(advice: str) -> str:
     if not isinstance(advice, Message) or "again" not in advice.fields:
         return advice
     return Message(advice.template, **{**advice.fields, "again": formatted("`{}`", RECOVER)})
-
-
-def _bring_back(hosts: Sequence[str], recover: Rerun, *, one_by_one: bool) -> list[str]:
-    """Return the steps for absent hosts. One that returns alone is added before it can meet the others."""
-    steps, rest = [], list(hosts)
-    while one_by_one and len(rest) > 1:
-        host = rest.pop(0)
-        without_rest = Rerun(recover.arguments, tuple(rest))
-        steps.append(
-            _("bring back only {host} (an empty disk is fine), then run `{recover}`", host=host, recover=without_rest)
-        )
-    if rest:
-        steps.append(
-            _(
-                "bring back {hosts} (an empty disk is fine), then run `{recover}`",
-                hosts=", ".join(rest),
-                recover=recover,
-            )
-        )
-    return steps
-
-
-def _through_rke(names: Sequence[str]) -> list[str]:
-    """Return RKE's way. It never adds a member for a host that it already lists, but starts etcd there."""
-    hosts, up = ", ".join(names), manual.rke_up()
-    return [
-        _("first remove {hosts} from cluster.yml and run `{up}` (Rancher: delete each node)", hosts=hosts, up=up),
-        _("only then add {hosts} and run `{up}` again (Rancher: clean and register each node)", hosts=hosts, up=up),
-    ]

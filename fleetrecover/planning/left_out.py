@@ -9,12 +9,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from fleetrecover.cluster.members import quorum, voting
-from fleetrecover.diagnosis.advice import is_rke
 from fleetrecover.language import _
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.data_layout import spans_filesystems
 from fleetrecover.planning.run_record import discard_name
-from fleetrecover.runtime import manual
 from fleetrecover.steps import KeepData, Step
 
 
@@ -50,10 +48,8 @@ def note_second_cluster(ctx: PlanContext, *, rebuilds: bool) -> tuple[str, ...]:
     if len(dropped) < quorum(len(voters)) and len(hosts) < quorum(len(ctx.survey.nodes)):
         return ()
     outside = (*hosts, *(member.label for member in dropped if member.host is None))
-    note = _("{warning}. Add one host at a time, with `recover`", warning=second_cluster_warning(outside))
-    if is_rke(ctx.survey):
-        note += _(", or remove them from cluster.yml before any `{up}`", up=manual.rke_up())
-    ctx.notes.append(note)
+    warning = second_cluster_warning(outside)
+    ctx.notes.append(_("{warning}. Bring them back only as the last screen says", warning=warning))
     return outside
 
 

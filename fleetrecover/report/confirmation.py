@@ -156,7 +156,7 @@ def _rollback(plan: Plan) -> str:
     if not plan.undoable and plan.remedy is Remedy.REPAIR:
         if not any(isinstance(step, AddMember | KeepData | RemoveMember | UpdateMember) for step in plan.steps):
             return _("not needed")
-        return _("not possible (the data of a replaced member is backed up)")
+        return _("not possible, because etcd never takes a removed member back")
     if not plan.undoable:
         return _("not possible once there is a quorum (no data is deleted)")
     return _("`fleetrecover undo {run}` (discards writes made after the recovery)", run=short_id(plan.run))

@@ -344,6 +344,14 @@ def _bears_on_the_plan(finding: Finding) -> bool:
     return finding.severity is Severity.ERROR or (finding.severity is Severity.WARNING and not is_outage)
 
 
+def _advises_this_run(finding: Finding) -> bool:
+    """Return whether a finding's advice only says what `recover` will do, which is the command that shows this plan."""
+    match _opening(finding.advice):
+        case ("`", Rerun(arguments=RECOVER.arguments), *__):
+            return not finding.waits
+    return False
+
+
 def print_question(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *, whole: bool = False) -> None:
     """Print what the operator confirms. `whole` adds the full diagnosis and every step with its commands."""
     if whole:
@@ -351,6 +359,7 @@ def print_question(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Pla
         print_plan(out, survey, diagnosis, plan)
         out.print()
     findings = [] if whole else [each for each in _beside_data_loss(diagnosis) if _bears_on_the_plan(each)]
+    findings = [replace(each, advice="") if _advises_this_run(each) else each for each in findings]
 
     def show(to: Console, cut: Cut) -> None:
         _print_findings(to, diagnosis, findings, cut, f"fleetrecover diagnose{diagnosis.options} -v")

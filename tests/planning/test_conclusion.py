@@ -197,10 +197,11 @@ def test_a_cluster_with_a_dead_member_names_it_and_the_next_command() -> None:
     told = combine(seen, diagnose(seen, wish), same_hashes(seen))
     assert (told.exit_code, told.missing) == (10, ("n3",))
     assert told.next == (
-        "The cluster is available on only 2 of 3 members. When n3 is back (an empty disk is fine), run `fleetrecover recover`."
+        "The cluster is available on only 2 of 3 members. "
+        "Left to do: (1) bring back n3 (an empty disk is fine), then run `fleetrecover recover`."
     )
     assert reduced_cluster_advice(("etcd2", "etcd3"), 3).startswith(
-        "The cluster is available on only one member. When etcd2, etcd3 are back"
+        "The cluster is available on only one member. etcd2, etcd3 can form a second cluster"
     )
 
 

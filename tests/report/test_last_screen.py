@@ -1,13 +1,21 @@
 """The last screen of a run that has left hosts out."""
 
 import re
+from dataclasses import replace
 
 import pytest
 
+from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.rules.certificates import BAD_FILE
+from fleetrecover.diagnosis.suggestions import suggest
 from fleetrecover.facts import Certificate, FileFault
+from fleetrecover.planning.conclusion import combine
 from fleetrecover.planning.ending import remaining_work
+from fleetrecover.planning.planner import make_plan
 from fleetrecover.records.documents import report_document
 from fleetrecover.report.console import print_report, print_verification
+from fleetrecover.report.diagnosis import print_question
 from tests.planning.builders import NO_STATUS, healthy_survey, with_node
 from tests.report.test_console import Screen
 from tests.worlds.builders import off, on, product, say, serving  # noqa: F401 - product is a fixture
@@ -65,3 +73,36 @@ def test_a_finished_run_never_advises_the_same_command():
     survey = with_node(healthy_survey(), "n3", certificates=(lacking,), **NO_STATUS)
     text = remaining_work(survey, survey, missing=["n3"], unable={"n3": "/n.pem is missing"}, second_cluster=())
     assert text.endswith("reissue the certificate and key, then run `fleetrecover recover`.")
+
+
+def test_diagnose_tells_the_way_back_in_the_words_of_the_last_screen():
+    world, report = without("n2", "n3")
+    survey, options = world.survey(), RecoverOptions(dead=frozenset({"n2", "n3"}))
+    found = combine(survey, diagnose(survey, options), wish=options)
+    assert "bring back only n2" in found.next
+    assert found.next.partition(". ")[2] == report.next.partition(". ")[2]
+    assert [each.message for each in found.diagnosis.findings if "restart policies" in each.message] == []
+
+
+@pytest.mark.parametrize(
+    ("advice", "is_shown"),
+    [
+        ("`{recover}` copies them from n1", False),
+        ("move the bad files away. Then `{recover}` copies them from n1", True),
+    ],
+)
+def test_recover_does_not_advise_itself_above_its_prompt(advice, is_shown):
+    world = serving(3, 5)
+    off(world, "n3")
+    survey, options = world.survey(), RecoverOptions(dead=frozenset({"n3"}))
+    diagnosis = diagnose(survey, options)
+    finding = BAD_FILE.on("n2", path="/ssl/n2.pem", problem="is missing", advice=suggest(advice))
+    screen = Screen(80)
+    print_question(
+        screen.out,
+        survey,
+        replace(diagnosis, findings=(finding,)),
+        make_plan(survey, diagnosis, options, run="run", started=""),
+    )
+    text = screen.file.getvalue()
+    assert ("/ssl/n2.pem" in text, "copies them" in text) == (True, is_shown)

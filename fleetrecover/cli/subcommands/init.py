@@ -330,7 +330,7 @@ def _ask(origin: str, cluster: str | None, login: _Login) -> Draft:
         )
     draft = replace(draft, notes=(*unsupported, *search.notes, *draft.notes))
     if cluster is None:
-        named_by = _("the cluster is called {cluster}. Choose the name that you type to confirm", cluster=draft.cluster)
+        named_by = _("the cluster is called {cluster}. You type that name to confirm a change", cluster=draft.cluster)
         draft = replace(draft, notes=(*draft.notes, named_by))
     if survey.fleet.ssh.sudo and not login.sudo:
         login = replace(login, sudo=True)

@@ -31,7 +31,7 @@ from fleetrecover.cli.params import (
 )
 from fleetrecover.cli.subcommands.init import _inventory_from
 from fleetrecover.errors import Undetermined, UsageError
-from fleetrecover.language import _, counted, formatted, term
+from fleetrecover.language import _, counted, term
 
 if TYPE_CHECKING:
     from fleetrecover.cluster.options import RecoverOptions
@@ -367,7 +367,8 @@ def _recover(options: RecoverOptions, agreed: SavedPlan | None, yes: str | None)
 
 def _declares_dead(refusal: Undetermined) -> bool:
     """Ask whether the silent hosts, which alone block the recovery, are dead. Only all their names are a yes."""
-    say(formatted("\n{}.", refusal.problem))
+    settings.err.print()
+    say(_("{sentence}.", sentence=refusal.problem))
     say(
         _(
             "If etcd still runs there, a recovery makes a second cluster beside it. Writes that only those disks have are "

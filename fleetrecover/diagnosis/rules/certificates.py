@@ -74,8 +74,8 @@ def _file_finding(survey: Survey, node: NodeFacts, fault: FileFault) -> Finding:
         advice = _("only RKE can issue its certificate, and only once the cluster is available without it")
         if len(survey.healthy) >= quorum(len(survey.nodes)):
             advice = _(
-                "if {node} is new, put it in cluster.yml in place of the old host and run `{rke_up}`, which issues its "
-                "certificate and adds the member. In Rancher, delete the old node and register this one",
+                "if {node} is new, delete the old node in Rancher and register this one. With RKE alone, put it in "
+                "cluster.yml in place of the old host and run `{rke_up}`. Either issues its certificate and adds the member",
                 node=node.name,
                 rke_up=manual.rke_up(),
             )

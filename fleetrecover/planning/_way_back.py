@@ -1,0 +1,53 @@
+"""The way from a cluster that lacks some hosts back to its full size, in the words that every command uses."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from fleetrecover.diagnosis.advice import rke_advice
+from fleetrecover.diagnosis.suggestions import RECOVER, Rerun
+from fleetrecover.language import _
+from fleetrecover.language.message import numbered, paragraphs
+from fleetrecover.planning.left_out import second_cluster_warning
+
+
+def way_back(
+    absent: Sequence[str],
+    *,
+    second_cluster: Sequence[str],
+    through_rke: Sequence[str],
+    first: Sequence[str] = (),
+    recover: Rerun = RECOVER,
+) -> str:
+    """Return the steps that bring the `absent` hosts back, after the `first` steps.
+
+    `second_cluster` are the hosts that could form a quorum of their own. Rancher or RKE can set up those `through_rke`.
+    """
+    steps = [*first, *_bring_back(absent, recover, one_by_one=bool(second_cluster))]
+    return paragraphs(
+        [
+            _("{sentence}.", sentence=second_cluster_warning(second_cluster)) if second_cluster else "",
+            numbered(_("Left to do:"), steps) if steps else "",
+            rke_advice(through_rke) if through_rke else "",
+        ]
+    )
+
+
+def _bring_back(hosts: Sequence[str], recover: Rerun, *, one_by_one: bool) -> list[str]:
+    """Return the steps for absent hosts. One that returns alone is added before it can meet the others."""
+    steps, rest = [], list(hosts)
+    while one_by_one and len(rest) > 1:
+        host = rest.pop(0)
+        without_rest = Rerun(recover.arguments, tuple(rest))
+        steps.append(
+            _("bring back only {host} (an empty disk is fine), then run `{recover}`", host=host, recover=without_rest)
+        )
+    if rest:
+        steps.append(
+            _(
+                "bring back {hosts} (an empty disk is fine), then run `{recover}`",
+                hosts=", ".join(rest),
+                recover=recover,
+            )
+        )
+    return steps
