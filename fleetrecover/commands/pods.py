@@ -59,37 +59,11 @@ _SETTINGS = (
     " /etc/default/kubelet /etc/sysconfig/kubelet"
 )
 """The files that configure a kubelet. A later one overrides an earlier one."""
-_DETECT = (
-    f'settings=$(grep -hsv "^ *#" {_SETTINGS} || true); '
-    'case $(echo "$settings" | sed -n "s/.*container-*[Rr]untime-*[Ee]ndpoint[=: ]*\\([^ ]*\\).*/\\1/p" | tail -n 1) in '
-    f"*crio.sock*) engine={CRIO} ;; *docker*) engine={DOCKER} ;; *containerd*) engine=containerd ;; "
-    "*) case $settings in *--container-runtime=remote*) engine=containerd ;; "
-    f"*--container-runtime=docker* | *--network-plugin=*) engine={DOCKER} ;; "
-    '*) case $(command kubelet --version 2>/dev/null) in *" v1.1"[0-9].* | *" v1.2"[0-3].*) '
-    f"engine={DOCKER} ;; *) engine=containerd ;; esac ;; esac; "
-    f"if {{ ! command -v ctr && command -v crio; }} >/dev/null; then engine={CRIO}; fi ;; esac"
-)
-"""Sets `engine` to the kubelet's container runtime. It needs neither of them to run, so a fence cannot change the answer.
-
-The endpoint in the kubelet's settings decides. Without one, a kubelet before 1.24 uses Docker; only those have
-`--network-plugin`. The installed programs prove little, since Docker brings containerd and `ctr` along.
-"""
+_DETECT = node_script("pod-detect.sh", FR_SETTINGS=_SETTINGS, FR_CRIO=CRIO, FR_DOCKER=DOCKER).rstrip()
+"""Sets `engine` to the kubelet's container runtime."""
 ENGINE_UNIT = f"{_DETECT}; case $engine in {CRIO}) unit=crio ;; {DOCKER}) unit=docker ;; *) unit=containerd ;; esac\n"
 """A line that sets `unit` to the systemd unit of the kubelet's container runtime."""
-_MEMBER = (
-    'pod_names() { sed -n "s/^  name: *[^a-z0-9]*\\([a-z0-9.-]*\\).*/\\1/p" "$@" 2>/dev/null || true; }; '
-    'label() { echo "$2" | sed -n "s/.*io.kubernetes.pod.$1\\": *\\"\\([^\\"]*\\).*/\\1/p" | head -n 1; }; '
-    'member() { others=; if pod_names "$m"/* "$m.fleetrecover"/* | grep -qx etcd; then others=$(pod_names "$m"/*); fi; '
-    'while read -r one; do said=$("$@" "$one" 2>/dev/null) || said=; '
-    'case $(label uid "$said") in *-*) continue ;; esac; pod=$(label name "$said"); '
-    'for other in $others; do case $pod in "$other"-*) [ "$other" = etcd ] || continue 2 ;; esac; done; '
-    'echo "$one"; done; }'
-)
-"""`member COMMAND…` filters container ids, one a line; COMMAND prints a container as JSON.
-
-Other pods in kube-system have a container called etcd, too. It drops those of workloads (their pod's UID has dashes, a static
-pod's has none), and those of other manifests beside kubeadm's pod `etcd` (a pod is named after its manifest's, then the node).
-"""
+_MEMBER = node_script("pod-member.sh").rstrip()
 _TAKE_OVER = 6
 """Seconds to wait for the kubelet to stop a pod."""
 _SLOW_START = 90
@@ -97,27 +71,29 @@ _SLOW_START = 90
 _START_POD = limits.START_REBUILT + _SLOW_START
 
 _DIRECTORIES = rf"""
-m=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || m=
-m=${{m:-{MANIFESTS}}}
-m=${{m%/}}
-a=$m.fleetrecover
+manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || manifests=
+manifests=${{manifests:-{MANIFESTS}}}
+manifests=${{manifests%/}}
+fenced_dir=$manifests.fleetrecover
 """
-_ENGINE = (
-    f"{_MEMBER}\n{_DETECT}\n"
-    + function("k", f'{_CRICTL} "$@"')
-    + function("pid_of", f'k {_PID} "$1"')
-    + function("of_crio", f'k ps "$@" --quiet {_OF_CRIO} | member k inspect')
-    + function("of_docker", f'docker ps "$@" --quiet --no-trunc {_OF_DOCKER} | member docker inspect')
-    + node_script("pod-engine.sh", FR_CRIO=CRIO, FR_DOCKER=DOCKER, FR_PREFIX=DOCKER_PREFIX, FR_THEIRS=_THEIRS)
+_QUERIES = (
+    function("cri", f'{_CRICTL} "$@"')
+    + function("crio_pid", f'cri {_PID} "$1"')
+    + function("docker_pid", f'{_DOCKER_PID} "$1"')
+    + function("crio_etcd_ids", f'cri ps "$@" --quiet {_OF_CRIO} | only_of_member cri inspect')
+    + function("docker_etcd_ids", f'docker ps "$@" --quiet --no-trunc {_OF_DOCKER} | only_of_member docker inspect')
 )
-_LOOK = rf"""{_DIRECTORIES}{_ENGINE}kubelet() {{ systemctl is-active --quiet kubelet 2>/dev/null; }}
-of() {{ {{ stat -c %i "$1"; cat "$1"; }} | sha256sum | cut -c 1-32; }}
+_ENGINE = f"{_MEMBER}\n{_DETECT}\n{_QUERIES}" + node_script("pod-engine.sh", FR_PREFIX=DOCKER_PREFIX, FR_THEIRS=_THEIRS)
+_LOOK = rf"""{_DIRECTORIES}{_ENGINE}kubelet_runs() {{ systemctl is-active --quiet kubelet 2>/dev/null; }}
+manifest_id() {{ {{ stat -c %i "$1"; cat "$1"; }} | sha256sum | cut -c 1-32; }}
 """
 _CHANGE = _LOOK + node_script(
     "pod-changes.sh", FR_KUBELET=KUBELET, FR_GRACE=limits.STOP_GRACE, FR_TAKE_OVER=_TAKE_OVER, FR_SLOW_START=_SLOW_START
 )
 
-
+_MOVE_TO_TARGET = (
+    f'if [ "$manifest" != "$target" ]; then [ ! -e "$target" ] || exit {NAME_TAKEN}; mv "$manifest" "$target"; sync; fi'
+)
 _THERE = f"{MANIFESTS}/{{}}"
 _ASIDE = f"{MANIFESTS}.fleetrecover/{{}}"
 
@@ -145,10 +121,10 @@ def _action(
     name: str, lines: Sequence[str], *, timeout: float = limits.CONTAINER, undo: str = "", shown: str = ""
 ) -> Action:
     """Build an action from the shell functions and `lines`. Only `lines` are displayed."""
-    # `answers` comes first, because an unresponsive runtime would look like one without containers.
+    # `engine_responds` comes first, because an unresponsive runtime would look like one without containers.
     return Action.of(
         name,
-        [*_lines(_CHANGE), "answers", *lines],
+        [*_lines(_CHANGE), "engine_responds", *lines],
         timeout=timeout,
         undo=undo,
         shown=shown or "\n".join(lines),
@@ -160,19 +136,19 @@ def _action(
 
 def version() -> Probe[str]:
     """Read the runtime and its version. Fails if it does not respond, or if RKE2 or k3s manages etcd."""
-    script = f"""for own in rke2 k3s; do
-  if [ -d "/var/lib/rancher/$own/server/db/etcd" ]; then echo "$own has its own etcd here" >&2; exit 1; fi
+    script = f"""for distribution in rke2 k3s; do
+  if [ -d "/var/lib/rancher/$distribution/server/db/etcd" ]; then echo "$distribution has its own etcd here" >&2; exit 1; fi
 done
 {_DETECT}
 if [ "$engine" = {DOCKER} ]; then
-  v=$(docker version --format '{{{{.Server.Version}}}}') || exit 1
-  echo "{DOCKER} $v"
+  version=$(docker version --format '{{{{.Server.Version}}}}') || exit 1
+  echo "{DOCKER} $version"
 elif [ "$engine" = {CRIO} ]; then
-  v=$({_CRICTL} version) || exit 1
-  echo "{CRIO} $(echo "$v" | sed -n 's/^RuntimeVersion: *//p')$(command -v podman >/dev/null || echo '{NO_PODMAN}')"
+  version=$({_CRICTL} version) || exit 1
+  echo "{CRIO} $(echo "$version" | sed -n 's/^RuntimeVersion: *//p')$(command -v podman >/dev/null || echo '{NO_PODMAN}')"
 else
-  v=$(ctr version) || exit 1
-  echo "containerd $(echo "$v" | sed -n '/^Server/,$s/^ *Version: *//p')"
+  version=$(ctr version) || exit 1
+  echo "containerd $(echo "$version" | sed -n '/^Server/,$s/^ *Version: *//p')"
 fi
 """
     return Probe(Command("cli-version", script, timeout=limits.PEEK), lambda r: r.text.strip())
@@ -185,22 +161,9 @@ def listing(name: str | None = None) -> Probe[tuple[Mapping[str, Any], ...]]:
     container of that name is running). It also has the node's `engine`, `pods` (the kubelet's etcd is running) and
     `kubelet` (the kubelet is running).
     """
-    wanted = f'[ "${{f##*/}}" = {quote(file_of(name))} ] || continue' if name is not None else ":"
-    body = f"""
-answers || exit 1
-u=$(ours)
-echo "$engine $(if kubelet; then echo 1; else echo 0; fi) $(pods | grep -c .)"
-for f in "$m"/* "$a"/*; do
-  {wanted}
-  if [ -f "$f" ] && grep -q etcd "$f"; then
-    n=${{f##*/}}
-    if echo "$u" | cut -d" " -f1 | grep -qxF "${{n%.yaml}}"; then r=1; else r=0; fi
-    if [ "${{f%/*}}" = "$m" ]; then p=1; else p=0; fi
-    echo "file $p $r $(of "$f") $(stat -c %Y "$f") $(head -c {MOST} "$f" | base64 | tr -d '\\n') $n"
-  fi
-done
-"""
-    script = f"{_LOOK.strip()}{body}"
+    script = _LOOK.lstrip() + node_script(
+        "pod-listing.sh", FR_ONLY=file_of(name) if name is not None else "", FR_MOST=MOST
+    )
     return Probe(Command("manifests" if name is None else "manifest", script, timeout=limits.LISTING), _rows)
 
 
@@ -227,19 +190,19 @@ def _log_functions(lines: int) -> str:
 
 def log_from_files(lines: int) -> str:
     """Return a script that prints the log of etcd's pod without asking a container runtime."""
-    return f"m={MANIFESTS}\n{_MEMBER}\n{_log_functions(lines)}log_from_files\n"
+    return f"manifests={MANIFESTS}\n{_MEMBER}\n{_log_functions(lines)}log_from_files\n"
 
 
 def logs(name: str, lines: int) -> Probe[str]:
     """Read the last log lines of a temporary container, or else of each recent container of the kubelet's etcd."""
-    log = f'"$a"/{quote(name + ".log")}'
-    script = f"""{_DIRECTORIES.lstrip()}{_ENGINE}{_log_functions(lines)}l={log}
+    log = f'"$fenced_dir"/{quote(name + ".log")}'
+    script = f"""{_DIRECTORIES.lstrip()}{_ENGINE}{_log_functions(lines)}log={log}
 if [ "$engine" != {DOCKER} ]; then
-  if [ -e "$l" ]; then tail -n {lines} "$l"; else log_from_files; fi
-elif [ -e "$l" ]; then
+  if [ -e "$log" ]; then tail -n {lines} "$log"; else log_from_files; fi
+elif [ -e "$log" ]; then
   docker logs --tail {lines} --timestamps {quote(DOCKER_PREFIX + name)} 2>&1
 else
-  theirs | log_from_docker
+  kubelet_etcd_ids | log_from_docker
 fi
 """
     return Probe(Command("container-logs", script, timeout=limits.PEEK, ok_codes=(0, 1)), lambda r: r.text)
@@ -260,20 +223,8 @@ fi
     return Probe(asked, lambda r: r.text.strip() or None)
 
 
-_EXEC = (
-    'm=$(sed -n "s/^staticPodPath: *//p" /var/lib/kubelet/config.yaml 2>/dev/null); i=$0; '
-    f"m=${{m:-{MANIFESTS}}}; m=${{m%/}}; {_MEMBER}; "
-    f'if [ "$i" = {OWN} ] || [ -e "$m/$i.yaml" ] || [ -e "$m/$i" ]; then '
-    f'i=; fi; {_DETECT}; if [ "$engine" = {DOCKER} ]; then '
-    f'p=$(if [ "$i" ]; then {_DOCKER_PID} "{DOCKER_PREFIX}$i"; else docker ps --quiet {_OF_DOCKER} | '
-    f'member docker inspect | while read -r c; do {_DOCKER_PID} "$c"; done; fi | head -n 1); '
-    f'elif [ "$engine" = {CRIO} ]; then '
-    f'p=$(if [ "$i" ]; then podman inspect --format "{{{{.State.Pid}}}}" "$i"; else {_CRICTL} ps --quiet {_OF_CRIO} | '
-    f'member {_CRICTL} inspect | while read -r c; do {_CRICTL} {_PID} "$c"; done; fi | head -n 1); '
-    f'else [ "$i" ] || i=$(ctr -n k8s.io c ls -q {quote(_THEIRS)} | member ctr -n k8s.io c info); '
-    'p=$(ctr -n k8s.io t ls | while read -r c p s; do if [ "$s" = RUNNING ] && echo "$i" | grep -qxF "$c"; then echo "$p"; '
-    'fi; done | head -n 1); fi; [ "${p:-0}" != 0 ] || { echo "$0: no etcd runs" >&2; exit 1; }; '
-    'while [ "${1#[A-Z]*=}" != "$1" ]; do export "${1?}"; shift; done; exec nsenter -t "$p" -m -n -r -- "$@"'
+_EXEC = f"{_DIRECTORIES.lstrip()}{_MEMBER}\n{_DETECT}\n{_QUERIES}" + node_script(
+    "pod-exec.sh", FR_OWN=OWN, FR_PREFIX=DOCKER_PREFIX, FR_THEIRS=_THEIRS
 )
 
 
@@ -295,11 +246,11 @@ def quiet(data: str) -> list[str]:
     They read /proc instead of asking a runtime, and compare the directory as the process sees it.
     """
     return [
-        f"d=$(stat -L -c %d:%i {quote(data)} 2>/dev/null) || d=none",
-        "for p in $(grep -lx etcd /proc/[0-9]*/comm 2>/dev/null); do",
-        "  p=${p%/comm}",
-        '  s=$(tr "\\000" "\\n" <"$p/cmdline" 2>/dev/null | sed -n "s/^--*data-dir=//p" | tail -n 1)',
-        '  if [ -d "$p" ] && [ "$(stat -L -c %d:%i "$p/root/$s" 2>/dev/null)" = "$d" ]; then',
+        f"data_id=$(stat -L -c %d:%i {quote(data)} 2>/dev/null) || data_id=none",
+        "for process in $(grep -lx etcd /proc/[0-9]*/comm 2>/dev/null); do",
+        "  process=${process%/comm}",
+        '  data_flag=$(tr "\\000" "\\n" <"$process/cmdline" 2>/dev/null | sed -n "s/^--*data-dir=//p" | tail -n 1)',
+        '  if [ -d "$process" ] && [ "$(stat -L -c %d:%i "$process/root/$data_flag" 2>/dev/null)" = "$data_id" ]; then',
         f"    exit {STILL_RUNNING}",
         "  fi",
         "done",
@@ -317,21 +268,24 @@ def record(paths: RunPaths, ids: Sequence[str], data: str) -> Action:
         "record-containers",
         [
             f"[ ! -s {target} ] || exit 0",
-            "comma=; running=$(pods)",
-            'state() { if [ -n "$running" ]; then echo running; elif kubelet; then echo restarting; else echo exited; fi; }',
+            "comma=; running=$(kubelet_etcd_pids)",
+            "pod_state() {",
+            '  if [ -n "$running" ]; then echo running; elif kubelet_runs; then echo restarting; else echo exited; fi',
+            "}",
             "{",
             '  printf "["',
-            '  for f in "$m"/* "$a"/*; do',
-            '    [ -f "$f" ] || continue',
-            '    i=$(of "$f")',
-            "    case $i in",
+            '  for manifest in "$manifests"/* "$fenced_dir"/*; do',
+            '    [ -f "$manifest" ] || continue',
+            '    id=$(manifest_id "$manifest")',
+            "    case $id in",
             f"      {known})",
-            '        n=$(printf %s "${f##*/}" | tr -cd "A-Za-z0-9._-")',
-            '        if [ "${f%/*}" = "$m" ]; then s=$(state); r=always; else s=exited; r=no; fi',
-            f'        printf \'%s{one}\' "$comma" "$i" "${{n%.yaml}}" "$s" "$r" "$(base64 "$f" | tr -d \'\\n\')"',
+            '        file=$(printf %s "${manifest##*/}" | tr -cd "A-Za-z0-9._-")',
+            "        state=exited policy=no text=$(base64 \"$manifest\" | tr -d '\\n')",
+            '        if [ "${manifest%/*}" = "$manifests" ]; then state=$(pod_state); policy=always; fi',
+            f'        printf \'%s{one}\' "$comma" "$id" "${{file%.yaml}}" "$state" "$policy" "$text"',
             "        comma=, ;;",
             "    esac",
-            _("  done"),
+            "  done",
             '  echo "]"',
             f"}} >{new}",
             f"if {wal_dir.data_there(paths, f'{data}/member')}; then rm -f {no_data}; else : >{no_data}; fi",
@@ -348,13 +302,13 @@ def fence(identity: str, name: str, keep_as: str) -> Action:
     return _action(
         "fence",
         [
-            f"find_it {quote(identity)}",
-            f't="$a"/{kept}',
-            'mkdir -p "$a"',
-            'if [ "${f%/*}" = "$a" ]; then n=${f##*/}; drop "${n%.yaml}"; fi',
-            f'if [ "$f" != "$t" ]; then [ ! -e "$t" ] || exit {NAME_TAKEN}; mv "$f" "$t"; sync; fi',
-            f"end_pods || exit {STILL_RUNNING}",
-            "ports=$(sed -n 's/.*--listen-[a-z]*-urls=//p' \"$t\" | grep -o ':[0-9][0-9]*' | tr -d : | sort -u)",
+            f"find_manifest {quote(identity)}",
+            f'target="$fenced_dir"/{kept}',
+            'mkdir -p "$fenced_dir"',
+            'if [ "${manifest%/*}" = "$fenced_dir" ]; then file=${manifest##*/}; remove_temporary "${file%.yaml}"; fi',
+            _MOVE_TO_TARGET,
+            f"stop_kubelet_etcd || exit {STILL_RUNNING}",
+            "ports=$(sed -n 's/.*--listen-[a-z]*-urls=//p' \"$target\" | grep -o ':[0-9][0-9]*' | tr -d : | sort -u)",
             "for port in $ports; do",
             '  hex=$(printf %04X "$port")',
             f'  ! grep -qi ":$hex [0-9A-F]*:0000 0A" /proc/net/tcp /proc/net/tcp6 2>/dev/null || exit {STILL_RUNNING}',
@@ -375,21 +329,17 @@ def place(identity: str, name: str, *, start: bool) -> Action:
     return _action(
         "start" if start else "put-container-back",
         [
-            *([] if start else ["if kubelet; then systemctl stop kubelet; fi"]),
-            f"find_it {quote(identity)}",
-            *_to(name),
-            "start_pod" if start else 'pods | while read -r _ pid; do end "$pid"; done',
+            *([] if start else ["if kubelet_runs; then systemctl stop kubelet; fi"]),
+            f"find_manifest {quote(identity)}",
+            f'target="$manifests"/{quote(file_of(name))}',
+            _MOVE_TO_TARGET,
+            "start_pod" if start else 'kubelet_etcd_pids | while read -r _ pid; do stop_process "$pid"; done',
         ],
         timeout=_START_POD,
         undo=_("move the manifest out of the kubelet's directory again"),
         shown=f"mv {_ASIDE.format(file_of(name) + '…')} {_THERE.format(file_of(name))}; "
         f"systemctl {'start' if start else 'stop'} kubelet",
     )
-
-
-def _to(name: str) -> list[str]:
-    target = f't="$m"/{quote(file_of(name))}'
-    return [target, f'if [ "$f" != "$t" ]; then [ ! -e "$t" ] || exit {NAME_TAKEN}; mv "$f" "$t"; sync; fi']
 
 
 def set_aside(identity: str, name: str) -> Action:
@@ -402,11 +352,11 @@ def write_manifest(name: str, text: str, shown: str) -> Action:
     return _action(
         f"run {name}",
         [
-            'mkdir -p "$a"',
-            f't="$m"/{quote(file_of(name))}',
-            f'[ ! -e "$t" ] || exit {NAME_TAKEN}',
-            f'{{ {printf(text.encode())}; }} >"$a/new"',
-            'mv "$a/new" "$t"',
+            'mkdir -p "$fenced_dir"',
+            f'target="$manifests"/{quote(file_of(name))}',
+            f'[ ! -e "$target" ] || exit {NAME_TAKEN}',
+            f'{{ {printf(text.encode())}; }} >"$fenced_dir/new"',
+            'mv "$fenced_dir/new" "$target"',
             "sync",
             "start_pod",
         ],
@@ -438,23 +388,24 @@ def run(
         [
             # CRI-O deletes all images after a power failure.
             f'if [ "$engine" = {DOCKER} ]; then puller=docker; else puller=crictl; fi',
-            f"has {quote(image)} || {{ echo {absent} >&2; exit 1; }}",
-            'mkdir -p "$a"',
-            f'l="$a"/{quote(name + ".log")}',
-            ': >"$l"',
-            f'{{ {printf(text.encode())}; }} >"$a/new"',
-            f'mv "$a/new" "$a"/{quote(file_of(name))}',
+            f"has_image {quote(image)} || {{ echo {absent} >&2; exit 1; }}",
+            'mkdir -p "$fenced_dir"',
+            f'log="$fenced_dir"/{quote(name + ".log")}',
+            ': >"$log"',
+            f'{{ {printf(text.encode())}; }} >"$fenced_dir/new"',
+            f'mv "$fenced_dir/new" "$fenced_dir"/{quote(file_of(name))}',
             f'{given}if [ "$engine" = {DOCKER} ]; then',
             f"  docker run --security-opt label=disable {join(docker)} >/dev/null",
             f'elif [ "$engine" = {CRIO} ]; then',
             # Never pull: the registry may be down with the cluster. A Podman container could not use files with another
             # container's SELinux label.
-            '  podman run --pull never --security-opt label=disable --log-driver k8s-file --log-opt "path=$l"'
+            '  podman run --pull never --security-opt label=disable --log-driver k8s-file --log-opt "path=$log"'
             f" {join(podman)} >/dev/null",
             "else",
-            f'  c run --detach --log-uri "file://$l" {join(ctr)} >/dev/null',
+            f'  ctr_k8s run --detach --log-uri "file://$log" {join(ctr)} >/dev/null',
             # A leftover manifest would look like a container that ran and exited.
-            f'fi || {{ code=$?; drop {quote(name)}; rm -f "$a"/{quote(file_of(name))} "$l"; exit "$code"; }}',
+            f"fi || {{ code=$?; remove_temporary {quote(name)}",
+            f'  rm -f "$fenced_dir"/{quote(file_of(name))} "$log"; exit "$code"; }}',
         ],
         timeout=limits.RUN,
         undo=_("the container is removed"),
@@ -487,7 +438,7 @@ def placed(names: Sequence[str]) -> Probe[tuple[str, ...]]:
 
 
 def _placed(names: Sequence[str]) -> str:
-    tests = (f'[ ! -f "$m"/{quote(file_of(name))} ] || echo {quote(name)}; ' for name in names)
+    tests = (f'[ ! -f "$manifests"/{quote(file_of(name))} ] || echo {quote(name)}; ' for name in names)
     return f"if systemctl is-active --quiet kubelet 2>/dev/null; then {''.join(tests)}:; fi"
 
 
@@ -510,27 +461,7 @@ def restart_dependents(names: Sequence[str]) -> Action:
     """
     return _action(
         "start-neighbours",
-        [
-            # A workload's pod has dashes in its UID, and a static pod has none.
-            'static() { case $(label uid "$("$@")") in *-*) return 1 ;; esac; }',
-            f"for name in {join(names)}; do",
-            f'  if [ "$engine" = {DOCKER} ]; then',
-            '    for id in $(docker ps --quiet --filter "label=io.kubernetes.container.name=$name"); do',
-            f'      if static docker inspect "$id"; then pid=$({_DOCKER_PID} "$id"); [ "$pid" = 0 ] || end "$pid" & fi',
-            "    done",
-            f'  elif [ "$engine" = {CRIO} ]; then',
-            '    for id in $(k ps --quiet --label "io.kubernetes.container.name=$name"); do',
-            f'      if static k inspect "$id"; then pid=$(k {_PID} "$id"); [ "$pid" = 0 ] || end "$pid" & fi',
-            "    done",
-            "  else",
-            """    for id in $(c containers ls -q "labels.\\"io.kubernetes.container.name\\"==$name"); do""",
-            '      if static c containers info "$id"; then end_ours "$id" & fi',
-            "    done",
-            "  fi",
-            "done",
-            "wait",
-            "if kubelet; then systemctl restart kubelet; fi",
-        ],
+        [f"set -- {join(names)}", *_lines(node_script("pod-restart-dependents.sh"))],
         timeout=limits.START_REBUILT,
         shown=f"kill THEIR-PROCESSES   (of {', '.join(names)}); systemctl restart kubelet",
     )
@@ -541,9 +472,9 @@ def start(name: str) -> Action:
     return _action(
         "start",
         [
-            f'if [ -e "$m"/{quote(file_of(name))} ]; then start_pod; exit 0; fi',
-            f"if ours | cut -d' ' -f1 | grep -qxF {quote(name)}; then exit 0; fi",
-            f"start_ours {quote(name)}",
+            f'if [ -e "$manifests"/{quote(file_of(name))} ]; then start_pod; exit 0; fi',
+            f"if running_containers | cut -d' ' -f1 | grep -qxF {quote(name)}; then exit 0; fi",
+            f"start_temporary {quote(name)}",
         ],
         timeout=_START_POD,
     )
@@ -554,12 +485,12 @@ def restart(name: str) -> Action:
     return _action(
         "restart",
         [
-            f'if [ -e "$m"/{quote(file_of(name))} ]; then',
-            '  pods | while read -r _ pid; do end "$pid"; done',
+            f'if [ -e "$manifests"/{quote(file_of(name))} ]; then',
+            '  kubelet_etcd_pids | while read -r _ pid; do stop_process "$pid"; done',
             "  start_pod",
             "else",
-            f"  end_ours {quote(name)}",
-            f"  start_ours {quote(name)}",
+            f"  stop_container {quote(name)}",
+            f"  start_temporary {quote(name)}",
             "fi",
         ],
         timeout=limits.START_REBUILT,
@@ -568,7 +499,7 @@ def restart(name: str) -> Action:
 
 def stop(name: str) -> Action:
     """Stop a temporary container. The kubelet's etcd has to be fenced instead."""
-    lines = [f'[ ! -e "$m"/{quote(file_of(name))} ]', f"end_ours {quote(name)}"]
+    lines = [f'[ ! -e "$manifests"/{quote(file_of(name))} ]', f"stop_container {quote(name)}"]
     return _action("stop", lines, shown=f"kill ITS-PROCESS   (of the container {name})")
 
 
@@ -578,11 +509,13 @@ def remove(name: str, run: str) -> Action:
     return _action(
         "remove-container",
         [
-            f'for f in "$m"/{file} "$a"/{file}; do',
-            '  [ -e "$f" ] || continue',
-            f'  grep -qF {quote(f"{RUN_LABEL}: {run}")} "$f" || exit {NAME_TAKEN}',
-            '  if [ "${f%/*}" = "$m" ]; then mkdir -p "$a"; mv "$f" "$a/removed"; end_pods; rm -f "$a/removed"; else',
-            f'    drop {quote(name)}; rm -f "$f" "$a"/{quote(name + ".log")}',
+            f'for manifest in "$manifests"/{file} "$fenced_dir"/{file}; do',
+            '  [ -e "$manifest" ] || continue',
+            f'  grep -qF {quote(f"{RUN_LABEL}: {run}")} "$manifest" || exit {NAME_TAKEN}',
+            '  if [ "${manifest%/*}" = "$manifests" ]; then',
+            '    mkdir -p "$fenced_dir"; mv "$manifest" "$fenced_dir/removed"; stop_kubelet_etcd; rm -f "$fenced_dir/removed"',
+            "  else",
+            f'    remove_temporary {quote(name)}; rm -f "$manifest" "$fenced_dir"/{quote(name + ".log")}',
             "  fi",
             "done",
         ],
@@ -597,9 +530,9 @@ def remove_kept(identity: str, name: str) -> Action:
     return _action(
         "remove-kept-container",
         [
-            f"find_it {quote(identity)} 2>/dev/null || exit 0",
-            f'[ "$f" = "$a"/{quote(file_of(name))} ] || exit {STILL_RUNNING}',
-            'rm -f "$f"',
+            f"find_manifest {quote(identity)} 2>/dev/null || exit 0",
+            f'[ "$manifest" = "$fenced_dir"/{quote(file_of(name))} ] || exit {STILL_RUNNING}',
+            'rm -f "$manifest"',
         ],
         undo=_("cannot be undone"),
     )
@@ -610,9 +543,9 @@ def remove_trials(keep_root: str, prefix: str) -> Action:
     return _action(
         "trial-remove",
         [
-            'for f in "$a"/*.yaml; do',
-            f'  if [ -e "$f" ] && grep -qF {quote(f"{RUN_LABEL}: {prefix}")} "$f"; then',
-            '    n=${f##*/}; n=${n%.yaml}; drop "$n"; rm -f "$f" "$a/$n.log"',
+            'for manifest in "$fenced_dir"/*.yaml; do',
+            f'  if [ -e "$manifest" ] && grep -qF {quote(f"{RUN_LABEL}: {prefix}")} "$manifest"; then',
+            '    file=${manifest##*/}; file=${file%.yaml}; remove_temporary "$file"; rm -f "$manifest" "$fenced_dir/$file.log"',
             "  fi",
             "done",
             f"rm -rf -- {quote(keep_root)}/{prefix}*",
@@ -628,11 +561,11 @@ def let_start(name: str) -> Action:
     return _action(
         "restart-policy",
         [
-            f'if [ ! -e "$m"/{file} ]; then',
-            f"  drop {quote(name)}",
-            f"  sed -i '/^ *{ROLE_LABEL}: joining$/s/joining/member/' \"$a\"/{file}",
-            f'  mv "$a"/{file} "$m"/{file}',
-            f'  rm -f "$a"/{quote(name + ".log")}',
+            f'if [ ! -e "$manifests"/{file} ]; then',
+            f"  remove_temporary {quote(name)}",
+            f"  sed -i '/^ *{ROLE_LABEL}: joining$/s/joining/member/' \"$fenced_dir\"/{file}",
+            f'  mv "$fenced_dir"/{file} "$manifests"/{file}',
+            f'  rm -f "$fenced_dir"/{quote(name + ".log")}',
             "  sync",
             "fi",
             "start_pod",

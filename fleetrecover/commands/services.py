@@ -28,7 +28,7 @@ from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
 from fleetrecover.commands.distributions import ETCDCTL_BY_CURL
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.restore import Dependent
-from fleetrecover.commands.shell import flush_tree, function, node_script, quote, synced
+from fleetrecover.commands.shell import flush_tree, function, join, node_script, quote, synced
 from fleetrecover.commands.units import DOES_NOT_START, RUNS_ON, SETTINGS
 from fleetrecover.etcd.output import NEXT_LOG
 from fleetrecover.language import _
@@ -47,7 +47,15 @@ PROPERTIES = (
     *("ExecMainStartTimestamp", "ExecMainExitTimestamp", "StateChangeTimestamp"),
 )
 
-LIBRARY = node_script("service-library.sh", r=RECORDS, s=SETTINGS, v=VOLATILE, FR_HELD=HELD, FR_LENT=LENT, FR_MARK=MARK)
+LIBRARY = node_script(
+    "service-library.sh",
+    records=RECORDS,
+    unit_dir=SETTINGS,
+    runtime_unit_dir=VOLATILE,
+    FR_HELD=HELD,
+    FR_LENT=LENT,
+    FR_MARK=MARK,
+)
 """Shell functions for every script here. They avoid `systemctl show --value`, which needs systemd 230."""
 
 CHANGES = function("flush", flush_tree('"$1"')) + node_script(
@@ -75,15 +83,17 @@ def version() -> Probe[str]:
     """Read systemd's version. Fails if systemd does not respond."""
     script = f"""{LIBRARY}
 command -v systemctl >/dev/null 2>&1 || {{ echo 'systemctl: not found' >&2; exit 1; }}
-v=$(systemctl show -p Version) || exit 1
-printf '%s\\n' "$v" | sed 's/^Version=//'
+version=$(systemctl show -p Version) || exit 1
+printf '%s\\n' "$version" | sed 's/^Version=//'
 """
     return Probe(Command("systemd-version", script, timeout=limits.PEEK), lambda r: r.text.strip())
 
 
 FIND = "PATH=$PATH:/usr/local/bin:/usr/bin:/opt/bin:/usr/local/sbin:/usr/sbin"
 """A login without a profile may lack these directories."""
-INNER = """for o in k3s rke2; do if [ -d "/var/lib/rancher/$o/server/db/etcd" ]; then echo "$o"; fi; done"""
+INNER = """for distribution in k3s rke2; do
+  if [ -d "/var/lib/rancher/$distribution/server/db/etcd" ]; then echo "$distribution"; fi
+done"""
 """Prints the distributions that have etcd data at their default path."""
 HAVE = "command -v etcdctl >/dev/null 2>&1 || { echo 'etcdctl: not found on this host' >&2; exit 127; }"
 
@@ -104,9 +114,9 @@ def listing(name: str) -> Probe[tuple[str, ...]]:
 def state(name: str) -> Probe[tuple[str, str, str] | None]:
     """Read the id, status and creating run (or "") of the named instance, or None if it does not exist."""
     script = f"""{LIBRARY}
-i=$(named {quote(name)})
-[ -n "$i" ] || exit 0
-printf '%s\\n%s\\n%s\\n' "$i" "$(status "$i")" "$(cat "$r/$i/run" 2>/dev/null)"
+instance=$(instance_named {quote(name)})
+[ -n "$instance" ] || exit 0
+printf '%s\\n%s\\n%s\\n' "$instance" "$(instance_status "$instance")" "$(cat "$records/$instance/run" 2>/dev/null)"
 """
 
     def parse(result: Result) -> tuple[str, str, str] | None:
@@ -119,28 +129,17 @@ printf '%s\\n%s\\n%s\\n' "$i" "$(status "$i")" "$(cat "$r/$i/run" 2>/dev/null)"
 def logs(name: str, lines: int) -> Probe[str]:
     """Read the last log lines of the named instance's unit, and on RKE2 those of etcd's pod."""
     script = f"""{LIBRARY}
-i=$(named {quote(name)})
-[ -n "$i" ] || exit 0
-unit=${{i%%+*}}
+instance=$(instance_named {quote(name)})
+[ -n "$instance" ] || exit 0
+unit=${{instance%%+*}}
 {node_script("journal.sh", FR_LINES=lines, FR_NEXT_LOG=NEXT_LOG)}
-[ "$i" = "$unit" ] && inner "$unit" && [ "$own" = rke2 ] || exit 0
+[ "$instance" = "$unit" ] && is_distribution "$unit" && [ "$distribution" = rke2 ] || exit 0
 echo "$FR_NEXT_LOG"
 {pods.log_from_files(lines)}"""
     return Probe(Command("service-logs", script, timeout=limits.PEEK), lambda r: r.text)
 
 
-INSIDE = f"""r={RECORDS}
-{_FIND_ETCDCTL}find_etcdctl "${{0%%+*}}"
-{HAVE}
-for d in "$r"/*+*; do
-  [ -e "$d/alone" ] || continue
-  i=${{d##*/}}
-  [ "$i" = "$0" ] || [ "$(cat "$d/name")" = "$0" ] || continue
-  p=$(systemctl show -p MainPID -- "${{i%%+*}}" | sed 's/^MainPID=//')
-  exec nsenter -n -t "$p" env "$@"
-done
-exec env "$@"
-"""
+INSIDE = _FIND_ETCDCTL + node_script("service-exec.sh", records=RECORDS)
 """Runs `env "$@"` in the network namespace of the instance with the id or name $0. Only an isolated copy has its own."""
 IN_SERVER = f'{FIND}\n{ETCDCTL_BY_CURL}exec env "$@"\n'
 """Like INSIDE, for the etcd of a k3s or RKE2 server, whose host need not have etcdctl."""
@@ -155,8 +154,8 @@ def quiet(data: str, wal: str) -> list[str]:
     for path in (data, wal) if wal else (data,):
         lines += [
             f"data=$(readlink -f {quote(path)} 2>/dev/null) || data={quote(path)}",
-            "like=$(printf '%s' \"$data\" | sed 's/[][*?\\\\]/\\\\&/g')",
-            'if find /proc/[0-9]*/fd -maxdepth 1 -lname "$like/*" 2>/dev/null | grep -q .; then',
+            "pattern=$(printf '%s' \"$data\" | sed 's/[][*?\\\\]/\\\\&/g')",
+            'if find /proc/[0-9]*/fd -maxdepth 1 -lname "$pattern/*" 2>/dev/null | grep -q .; then',
             f"  exit {STILL_RUNNING}",
             "fi",
         ]
@@ -170,12 +169,14 @@ def neighbours(names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
     """Read the state of the named services that exist on the host."""
     listed = " ".join(map(quote, names))
     script = f"""{LIBRARY}
-for n in {listed}; do
-  u=$n.service
-  there "$u" || continue
-  case $(said "$u" ActiveState) in active|reloading) w=running ;; activating) w=restarting ;; *) w=exited ;; esac
-  at=$(said "$u" ExecMainStartTimestampMonotonic)
-  printf '%s %s %s %s %s 0\\n' "$n" "$u" "$w" "$(policy "$u")" "${{at:-0}}"
+for service in {listed}; do
+  unit=$service.service
+  is_loaded "$unit" || continue
+  case $(unit_property "$unit" ActiveState) in
+    active|reloading) state=running ;; activating) state=restarting ;; *) state=exited ;;
+  esac
+  started=$(unit_property "$unit" ExecMainStartTimestampMonotonic)
+  printf '%s %s %s %s %s 0\\n' "$service" "$unit" "$state" "$(restart_policy "$unit")" "${{started:-0}}"
 done
 true
 """
@@ -193,10 +194,10 @@ def stop_neighbours(paths: RunPaths, names: Sequence[str]) -> Action:
     return _action(
         "stop-neighbours",
         f"touch {target}",
-        f"for n in {' '.join(map(quote, names))}; do",
-        '  case $(said "$n.service" ActiveState) in active|reloading|activating) ;; *) continue ;; esac',
-        f'  grep -qxF "$n" {target} || {{ echo "$n" >>{target}; {synced(paths.root)}; }}',
-        '  systemctl stop -- "$n.service"',
+        f"for service in {' '.join(map(quote, names))}; do",
+        '  case $(unit_property "$service.service" ActiveState) in active|reloading|activating) ;; *) continue ;; esac',
+        f'  grep -qxF "$service" {target} || {{ echo "$service" >>{target}; {synced(paths.root)}; }}',
+        '  systemctl stop -- "$service.service"',
         "done",
         timeout=limits.NEIGHBOUR + limits.NEIGHBOUR * len(names),
         undo=f"systemctl start {' '.join(names)}",
@@ -219,22 +220,13 @@ def start_neighbours(names: Sequence[str]) -> Action:
 
 def record(paths: RunPaths, ids: Sequence[str], data: str) -> Action:
     """Save the instances' state in the shape of `inspect`, and whether the node has data, once."""
-    one = (
-        '{"Id":"%s","Name":"/%s","State":{"Status":"%s"},"HostConfig":{"RestartPolicy":{"Name":"%s"}},'
-        '"Config":{"Hostname":"%s"},"Service":"%s"}'
-    )
     target, there = quote(paths.containers), wal_dir.data_there(paths, f"{data}/member")
-    each = f"""  printf '%s{one}' "$c" "$i" "$(name "$i")" "$(status "$i")" "$(policy "$i")" "$(uname -n)" "$(about "$i")"; c=,"""
-    made = 'if [ -f "$r/$1/definition" ]; then printf definition=; packed <"$r/$1/definition"; else describe "$1"; fi'
     return _action(
         "record-containers",
         f"[ ! -s {target} ] || exit 0",
-        f"home={quote(data)}",
-        *_DESCRIBE.strip().split("\n"),
-        f"about() {{ (set +e; {made}) | packed | tr -d '\\n'; }}",
-        f"{{ c=; printf '['; for i in {' '.join(map(quote, ids))}; do",
-        each,
-        f"done; echo ']'; }} >{target}.new",
+        f"data_dir={quote(data)}",
+        *(_DESCRIBE + node_script("service-record.sh")).strip().split("\n"),
+        f"print_instances {join(ids)} >{target}.new",
         f"if {there}; then rm -f {quote(paths.no_data)}; else : >{quote(paths.no_data)}; fi",
         f"mv {target}.new {target}",
         synced(paths.root),
@@ -248,10 +240,12 @@ def fence(identity: str, name: str, keep_as: str) -> Action:
     unit = identity.partition("+")[0]
     return _action(
         "fence",
-        f"i={quote(identity)} u={quote(unit)}",
-        f'call "$i" {quote(keep_as)}',
+        f"instance={quote(identity)} unit={quote(unit)}",
+        f'rename_instance "$instance" {quote(keep_as)}',
         # The unit may be running another instance by now.
-        'case $(now "$u") in "$i"|"") hold "$u"; take_back "$u"; reload; halt "$u" ;; esac',
+        'case $(current_instance "$unit") in',
+        '  "$instance"|"") block_unit "$unit"; remove_override "$unit"; reload_systemd; stop_unit "$unit" ;;',
+        "esac",
         undo=f"rm {SETTINGS}/{unit}.d/{HELD}; systemctl daemon-reload; systemctl start {unit}, where it ran",
         shown=f"write {SETTINGS}/{unit}.d/{HELD}: AssertPathExists=…; systemctl daemon-reload; systemctl stop {unit}",
     )
@@ -264,15 +258,19 @@ def start_own(identity: str, name: str, *, start: bool = True, held: bool = Fals
     rejoin.
     """
     unit, stone = identity.partition("+")[0], quote(f"{data}/tombstone")
-    there = f'[ -e {stone} ] && [ -d {quote(f"{data}/member/wal")} ] && inner "${{i%%+*}}"'
+    there = f'[ -e {stone} ] && [ -d {quote(f"{data}/member/wal")} ] && is_distribution "${{instance%%+*}}"'
     return _action(
         "start" if start else "put-container-back",
-        f"i={quote(identity)}",
-        f'call "$i" {quote(name)}',
+        f"instance={quote(identity)}",
+        f'rename_instance "$instance" {quote(name)}',
         *([f"if {there}; then mv {stone} {stone}.was; fi"] if data else []),
-        'if [ "$(now "${i%%+*}")" != "$i" ]; then lend "$i"; fi',
-        *(['runs "$i" || begin "${i%%+*}"'] if start else []),
-        *(['if [ "$(policy "$i")" != no ]; then hold "${i%%+*}"; reload; fi'] if held else []),
+        'if [ "$(current_instance "${instance%%+*}")" != "$instance" ]; then assign_unit "$instance"; fi',
+        *(['is_running "$instance" || start_unit "${instance%%+*}"'] if start else []),
+        *(
+            ['if [ "$(restart_policy "$instance")" != no ]; then block_unit "${instance%%+*}"; reload_systemd; fi']
+            if held
+            else []
+        ),
         undo=_("stop and fence the service again"),
         shown=f"rm {SETTINGS}/{unit}.d/{HELD}; systemctl daemon-reload" + (f"; systemctl start {unit}" * start),
     )
@@ -281,12 +279,22 @@ def start_own(identity: str, name: str, *, start: bool = True, held: bool = Fals
 def by_name(verb: str, name: str) -> Action:
     """Start, stop or restart the named instance."""
     lines = {
-        "start": ['runs "$i" || { [ "$(now "$u")" = "$i" ] || lend "$i"; begin "$u"; }'],
-        "stop": ['if [ "$(now "$u")" = "$i" ] || runs "$i"; then halt "$u"; fi'],
-        "restart": ['halt "$u"', 'begin "$u"'],
+        "start": [
+            'if ! is_running "$instance"; then',
+            '  [ "$(current_instance "$unit")" = "$instance" ] || assign_unit "$instance"',
+            '  start_unit "$unit"',
+            "fi",
+        ],
+        "stop": [
+            'if [ "$(current_instance "$unit")" = "$instance" ] || is_running "$instance"; then stop_unit "$unit"; fi'
+        ],
+        "restart": ['stop_unit "$unit"', 'start_unit "$unit"'],
     }
-    find = [f"i=$(named {quote(name)})", f'[ -n "$i" ] || {{ echo "there is no service {name}" >&2; exit 1; }}']
-    return _action(verb, *find, "u=${i%%+*}", *lines[verb], shown=f"systemctl {verb} {quote(name)}")
+    find = [
+        f"instance=$(instance_named {quote(name)})",
+        f'[ -n "$instance" ] || {{ echo "there is no service {name}" >&2; exit 1; }}',
+    ]
+    return _action(verb, *find, "unit=${instance%%+*}", *lines[verb], shown=f"systemctl {verb} {quote(name)}")
 
 
 def rename(identity: str, was: str, name: str) -> Action:
@@ -294,7 +302,7 @@ def rename(identity: str, was: str, name: str) -> Action:
     shown = f"note that {identity} is {name} again, was {was}"
     return _action(
         "give-name-back",
-        f"call {quote(identity)} {quote(name)}",
+        f"rename_instance {quote(identity)} {quote(name)}",
         undo=_("it is {old_name} again", old_name=was),
         shown=shown,
     )
@@ -306,11 +314,11 @@ def autostart(name: str, policy: str) -> Action:
     wanted = "enabled" if verb == "disable" else "disabled"
     return _action(
         "restart-policy",
-        f"i=$(named {quote(name)}); u=${{i%%+*}}",
-        f'if [ "$i" != "$u" ]; then echo {quote(policy)} >"$r/$i/policy"; fi',
+        f"instance=$(instance_named {quote(name)}); unit=${{instance%%+*}}",
+        f'if [ "$instance" != "$unit" ]; then echo {quote(policy)} >"$records/$instance/policy"; fi',
         # The process keeps running meanwhile.
-        'lend "$i"',
-        f'if [ "$(said "$u" UnitFileState)" = {wanted} ]; then systemctl {verb} -- "$u" 2>/dev/null; fi',
+        'assign_unit "$instance"',
+        f'if [ "$(unit_property "$unit" UnitFileState)" = {wanted} ]; then systemctl {verb} -- "$unit" 2>/dev/null; fi',
         shown=f"systemctl {verb} {quote(name)}",
     )
 
@@ -319,10 +327,10 @@ def remove(name: str, run: str) -> Action:
     """Stop and remove an instance that this run created."""
     return _action(
         "remove-container",
-        f"i=$(named {quote(name)})",
-        '[ -n "$i" ] || exit 0',
-        f'[ "$(cat "$r/$i/run" 2>/dev/null)" = {quote(run)} ] || exit {NAME_TAKEN}',
-        'drop "$i"',
+        f"instance=$(instance_named {quote(name)})",
+        '[ -n "$instance" ] || exit 0',
+        f'[ "$(cat "$records/$instance/run" 2>/dev/null)" = {quote(run)} ] || exit {NAME_TAKEN}',
+        'remove_instance "$instance"',
         undo=_("the run created this service and can create it again"),
         shown=f"systemctl stop {quote(name)}; remove what run {run} has written for it",
     )
@@ -332,10 +340,13 @@ def remove_kept(identity: str, name: str) -> Action:
     """Remove a backup instance. The node's own unit file stays, and stays fenced unless another instance uses it."""
     return _action(
         "remove-kept-container",
-        f"i={quote(identity)}",
-        f'[ -e "$r/$i/name" ] && [ "$(cat "$r/$i/name")" = {quote(name)} ] || exit 0',
-        f'! runs "$i" || exit {STILL_RUNNING}',
-        'case $i in *+*) drop "$i" ;; *) : >"$r/$i/gone"; rm -f "$r/$i/name" ;; esac',
+        f"instance={quote(identity)}",
+        f'[ -e "$records/$instance/name" ] && [ "$(cat "$records/$instance/name")" = {quote(name)} ] || exit 0',
+        f'! is_running "$instance" || exit {STILL_RUNNING}',
+        "case $instance in",
+        '  *+*) remove_instance "$instance" ;;',
+        '  *) : >"$records/$instance/gone"; rm -f "$records/$instance/name" ;;',
+        "esac",
         shown=f"forget {name}: {identity} stays held",
     )
 
@@ -344,8 +355,8 @@ def remove_trials(keep_root: str) -> Action:
     """Remove every trial's service and copy."""
     return _action(
         "trial-remove",
-        'for d in "$r"/*+*; do',
-        '  case $(cat "$d/run" 2>/dev/null) in trial-*) drop "${d##*/}" ;; esac',
+        'for record in "$records"/*+*; do',
+        '  case $(cat "$record/run" 2>/dev/null) in trial-*) remove_instance "${record##*/}" ;; esac',
         "done",
         f"rm -rf -- {quote(keep_root)}/trial-*",
         timeout=limits.REMOVE,
@@ -360,24 +371,27 @@ def launch(name: str, *, files: dict[str, str], alone: bool, unit: str, shown: s
     file contents reach the node over the script's standard input.
     """
     service = f"{name}.service"
-    writes = [f'printf %s {quote(text)} | sed "s|@ID@|$i|g" >"$r/$i/{file}"' for file, text in files.items()]
+    writes = [
+        f'printf %s {quote(text)} | sed "s|@ID@|$instance|g" >"$records/$instance/{file}"'
+        for file, text in files.items()
+    ]
     made = [
-        f"if ! there {quote(service)}; then",
-        f'  mkdir -p "$r"/{quote(service)}; echo "$i" >"$r"/{quote(service)}/made',
-        f'  (umask 022; printf %s {quote(unit)} >"$s"/{quote(service)})',
+        f"if ! is_loaded {quote(service)}; then",
+        f'  mkdir -p "$records"/{quote(service)}; echo "$instance" >"$records"/{quote(service)}/made',
+        f'  (umask 022; printf %s {quote(unit)} >"$unit_dir"/{quote(service)})',
         "fi",
     ]
     return _action(
         f"run {name}",
-        f'[ -z "$(named {quote(name)})" ] || exit {NAME_TAKEN}',
-        f"i={quote(service)}+$(od -An -N4 -tx1 /dev/urandom | tr -d ' ')",
-        'mkdir -p "$r/$i"',
+        f'[ -z "$(instance_named {quote(name)})" ] || exit {NAME_TAKEN}',
+        f"instance={quote(service)}+$(od -An -N4 -tx1 /dev/urandom | tr -d ' ')",
+        'mkdir -p "$records/$instance"',
         *writes,
-        'date -u +%Y-%m-%dT%H:%M:%S.%NZ >"$r/$i/created"',
+        'date -u +%Y-%m-%dT%H:%M:%S.%NZ >"$records/$instance/created"',
         synced(RECORDS),
-        *([': >"$r/$i/alone"', 'mkdir -p "$v"'] if alone else made),
-        'lend "$i"',
-        'begin "${i%%+*}"',
+        *([': >"$records/$instance/alone"', 'mkdir -p "$runtime_unit_dir"'] if alone else made),
+        'assign_unit "$instance"',
+        'start_unit "${instance%%+*}"',
         timeout=limits.RUN,
         undo=_("stop the service and remove its files"),
         shown=shown,

@@ -5,6 +5,7 @@ import subprocess
 
 import pytest
 
+from fleetrecover.commands import pods, services
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.node_programs import PROGRAMS
 from fleetrecover.commands.shell import node_script
@@ -14,7 +15,7 @@ from tests.golden.commands import FILES, MADE
 
 INTENDED = {
     "SC1007": "`a= b=` sets both to nothing",
-    "SC2034": "a script need not use every variable of its library",
+    "SC2034,SC2120": "a script need not use every variable or argument of its library",
     "SC2043,SC2050,SC2157": "a test or loop is constant once its arguments are filled in",
     "SC2221,SC2222": "one refusal of etcd has a case of its own before that for all of them",
     "SC3013": "dash, bash and busybox all have `test -ef`",
@@ -23,6 +24,8 @@ INTENDED = {
 
 def scripts():
     yield "batch", OPENING + batch_script([Command("nothing", "true")]).text.decode()
+    yield "pods inside", pods._EXEC
+    yield "services inside", services.INSIDE
     for each in PROGRAMS:
         if each.substitute:
             yield f"substitute {each.name}", node_script(each.substitute)

@@ -86,7 +86,7 @@ def test_a_wiped_server_can_be_reseeded_or_join_by_itself(name: str, own: str) -
 )
 def test_k3s_and_rke2_server_units_are_recognised(tmp_path, words, own):
     tools = program(tmp_path, "systemctl", f"echo '{started(words)}'")
-    script = f'{services.LIBRARY}\nif inner x.service; then echo "$own"; fi\n'
+    script = f'{services.LIBRARY}\nif is_distribution x.service; then echo "$distribution"; fi\n'
     assert run(["sh"], Command("inner", script), tools).stdout.decode().strip() == own
 
 

@@ -1,51 +1,55 @@
-# Functions that stop and start a static pod. $m holds the manifests, and $a those that are set aside.
-find_it() {
-  for f in "$m"/* "$a"/*; do if [ -f "$f" ] && [ "$(of "$f")" = "$1" ]; then return 0; fi; done
+# Functions that stop and start a static pod. $manifests holds the manifests, and $fenced_dir those that are set aside.
+find_manifest() {
+  for manifest in "$manifests"/* "$fenced_dir"/*; do
+    if [ -f "$manifest" ] && [ "$(manifest_id "$manifest")" = "$1" ]; then return 0; fi
+  done
   echo "no manifest has the id $1" >&2
   return 1
 }
-there() { [ -d "/proc/$1" ]; }
-end() {
+process_exists() { [ -d "/proc/$1" ]; }
+stop_process() {
   kill "$1" 2>/dev/null || true
-  n=0
-  while there "$1" && [ "$n" -lt $((FR_GRACE * 10)) ]; do sleep 0.1; n=$((n + 1)); done
-  if there "$1"; then kill -KILL "$1" 2>/dev/null || true; fi
-  while there "$1" && [ "$n" -lt $((FR_GRACE * 10 + 50)) ]; do sleep 0.1; n=$((n + 1)); done
+  tries=0
+  while process_exists "$1" && [ "$tries" -lt $((FR_GRACE * 10)) ]; do sleep 0.1; tries=$((tries + 1)); done
+  if process_exists "$1"; then kill -KILL "$1" 2>/dev/null || true; fi
+  while process_exists "$1" && [ "$tries" -lt $((FR_GRACE * 10 + 50)) ]; do sleep 0.1; tries=$((tries + 1)); done
 }
-end_ours() { ours | while read -r id pid; do if [ "$id" = "$1" ]; then end "$pid"; fi; done; }
-drop() {
-  end_ours "$1"
-  delete "$1" >/dev/null 2>&1 || true
+stop_container() { running_containers | while read -r id pid; do if [ "$id" = "$1" ]; then stop_process "$pid"; fi; done; }
+remove_temporary() {
+  stop_container "$1"
+  delete_temporary "$1" >/dev/null 2>&1 || true
 }
-let_kubelet() {
-  if [ -e "$a/$FR_KUBELET" ] || ! kubelet; then systemctl start kubelet; rm -f "$a/$FR_KUBELET"; fi
+resume_kubelet() {
+  if [ -e "$fenced_dir/$FR_KUBELET" ] || ! kubelet_runs; then systemctl start kubelet; rm -f "$fenced_dir/$FR_KUBELET"; fi
 }
-end_pods() {
+stop_kubelet_etcd() {
   # The kubelets of Docker's years may start a removed pod's container once more, so seeing it stop proves nothing.
   if [ "$engine" != "$FR_DOCKER" ]; then
-    n=0
-    while kubelet && [ -n "$(pods)" ] && [ "$n" -lt $((FR_TAKE_OVER * 5)) ]; do sleep 0.2; n=$((n + 1)); done
-    if [ -z "$(pods)" ]; then return 0; fi
+    tries=0
+    while kubelet_runs && [ -n "$(kubelet_etcd_pids)" ] && [ "$tries" -lt $((FR_TAKE_OVER * 5)) ]; do
+      sleep 0.2; tries=$((tries + 1))
+    done
+    if [ -z "$(kubelet_etcd_pids)" ]; then return 0; fi
   fi
-  if kubelet; then : >"$a/$FR_KUBELET"; sync; systemctl stop kubelet; fi
-  pods | while read -r _ pid; do end "$pid"; done
-  if [ -e "$a/$FR_KUBELET" ]; then let_kubelet; fi
-  [ -z "$(pods)" ]
+  if kubelet_runs; then : >"$fenced_dir/$FR_KUBELET"; sync; systemctl stop kubelet; fi
+  kubelet_etcd_pids | while read -r _ pid; do stop_process "$pid"; done
+  if [ -e "$fenced_dir/$FR_KUBELET" ]; then resume_kubelet; fi
+  [ -z "$(kubelet_etcd_pids)" ]
 }
-# it runs, or the kubelet has made a container for it since: whether that one stays up is asked of etcd
-begun() {
+# Waits until etcd runs, or the kubelet has made a new container for it. The caller asks etcd whether it stays up.
+await_container() {
   deadline=$(($(date +%s) + $1))
-  until [ -n "$(pods)" ] || theirs | grep -qvxF "$was"; do
+  until [ -n "$(kubelet_etcd_pids)" ] || kubelet_etcd_ids | grep -qvxF "$earlier_ids"; do
     [ "$(date +%s)" -lt "$deadline" ] || return 1
     sleep 0.2
   done
 }
 start_pod() {
-  was=$(theirs)
-  let_kubelet
+  earlier_ids=$(kubelet_etcd_ids)
+  resume_kubelet
   # A kubelet looks for manifests every 20 s. It delays a crashing pod by up to 5 minutes, which only its restart ends.
   # Without an API server, kubelet 1.20.3 needs 50 s to start a pod, and an early restart would begin those again.
   if [ "$engine" = "$FR_DOCKER" ]; then patience=$FR_SLOW_START; else patience=25; fi
-  begun "$patience" || { systemctl restart kubelet; begun "$FR_SLOW_START"; } ||
+  await_container "$patience" || { systemctl restart kubelet; await_container "$FR_SLOW_START"; } ||
     { echo "the kubelet does not start etcd" >&2; exit 1; }
 }

@@ -1,45 +1,46 @@
-# The same functions for Docker, CRI-O and containerd.
+# The same functions for Docker, CRI-O and containerd. The plural *_pids and running_containers print lines of "ID PID".
+# A temporary container is one that a run has started without the kubelet.
 if [ "$engine" = "$FR_DOCKER" ]; then
   # Docker lists a container as running for a moment after its process has gone.
   with_pids() {
     while read -r id; do
-      pid=$(docker inspect --type container --format '{{.State.Pid}}' "$id" 2>/dev/null) || pid=0
+      pid=$(docker_pid "$id" 2>/dev/null) || pid=0
       if [ -d "/proc/$pid" ]; then echo "${id#"$FR_PREFIX"} $pid"; fi
     done
   }
-  answers() { docker version >/dev/null; }
-  theirs() { of_docker --all; }
-  pods() { theirs | with_pids; } # `inspect` waits for a start that is under way, and `ps` does not
-  has() { docker inspect --type image "$1" >/dev/null 2>&1; }
-  ours() { docker ps --format '{{.Names}}' | sed -n "/^$FR_PREFIX/p" | with_pids; }
-  start_ours() { docker restart "$FR_PREFIX$1" >/dev/null; }
-  delete() { docker rm --force --volumes "$FR_PREFIX$1"; }
+  engine_responds() { docker version >/dev/null; }
+  kubelet_etcd_ids() { docker_etcd_ids --all; }
+  kubelet_etcd_pids() { kubelet_etcd_ids | with_pids; } # `inspect` waits for a start that is under way, and `ps` does not
+  has_image() { docker inspect --type image "$1" >/dev/null 2>&1; }
+  running_containers() { docker ps --format '{{.Names}}' | sed -n "/^$FR_PREFIX/p" | with_pids; }
+  start_temporary() { docker restart "$FR_PREFIX$1" >/dev/null; }
+  delete_temporary() { docker rm --force --volumes "$FR_PREFIX$1"; }
 elif [ "$engine" = "$FR_CRIO" ]; then
-  answers() { k version >/dev/null; }
-  theirs() { of_crio --all; }
-  pods() {
-    of_crio | while read -r id; do
-      pid=$(pid_of "$id") || pid=
+  engine_responds() { cri version >/dev/null; }
+  kubelet_etcd_ids() { crio_etcd_ids --all; }
+  kubelet_etcd_pids() {
+    crio_etcd_ids | while read -r id; do
+      pid=$(crio_pid "$id") || pid=
       if [ -n "$pid" ] && [ -d "/proc/$pid" ]; then echo "$id $pid"; fi
     done
   }
-  has() { [ -n "$(k images --quiet "$1")" ]; }
-  ours() { if command -v podman >/dev/null; then podman ps --format '{{.Names}} {{.Pid}}' | sed '/ 0$/d'; fi; }
-  start_ours() { podman start "$1" >/dev/null; }
-  delete() { podman rm --force "$1"; }
+  has_image() { [ -n "$(cri images --quiet "$1")" ]; }
+  running_containers() { if command -v podman >/dev/null; then podman ps --format '{{.Names}} {{.Pid}}' | sed '/ 0$/d'; fi; }
+  start_temporary() { podman start "$1" >/dev/null; }
+  delete_temporary() { podman rm --force "$1"; }
 else
-  c() { ctr --namespace k8s.io "$@"; }
-  answers() { c tasks ls >/dev/null; }
-  theirs() { c containers ls -q "$FR_THEIRS" | member c containers info; }
-  has() { [ -n "$(c images ls -q "name==$1")" ]; }
-  ours() { c tasks ls | while read -r id pid state _; do if [ "$state" = RUNNING ]; then echo "$id $pid"; fi; done; }
-  pods() {
-    of_kubelet=$(theirs)
-    ours | while read -r id pid; do if echo "$of_kubelet" | grep -qxF "$id"; then echo "$id $pid"; fi; done
+  ctr_k8s() { ctr --namespace k8s.io "$@"; }
+  engine_responds() { ctr_k8s tasks ls >/dev/null; }
+  kubelet_etcd_ids() { ctr_k8s containers ls -q "$FR_THEIRS" | only_of_member ctr_k8s containers info; }
+  has_image() { [ -n "$(ctr_k8s images ls -q "name==$1")" ]; }
+  running_containers() { ctr_k8s tasks ls | while read -r id pid state _; do if [ "$state" = RUNNING ]; then echo "$id $pid"; fi; done; }
+  kubelet_etcd_pids() {
+    etcd_ids=$(kubelet_etcd_ids)
+    running_containers | while read -r id pid; do if echo "$etcd_ids" | grep -qxF "$id"; then echo "$id $pid"; fi; done
   }
-  start_ours() {
-    c tasks delete "$1" >/dev/null 2>&1 || true
-    c tasks start --detach --log-uri "file://$a/$1.log" "$1" >/dev/null
+  start_temporary() {
+    ctr_k8s tasks delete "$1" >/dev/null 2>&1 || true
+    ctr_k8s tasks start --detach --log-uri "file://$fenced_dir/$1.log" "$1" >/dev/null
   }
-  delete() { c tasks delete "$1"; c containers delete "$1"; }
+  delete_temporary() { ctr_k8s tasks delete "$1"; ctr_k8s containers delete "$1"; }
 fi

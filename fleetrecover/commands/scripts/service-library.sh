@@ -1,48 +1,54 @@
+# Functions that read units. An instance is one etcd that a unit can run: its id is the unit's name, or UNIT+RANDOM if a run
+# created it. $records has a directory for each instance that a run has created or renamed.
 export LC_ALL=C
-said() { systemctl show -p "$2" -- "$1" 2>/dev/null | sed -n "s/^$2=//p"; }
-there() { [ "$(said "$1" LoadState)" = loaded ]; }
-# which of its etcds a unit would start: an id, or nothing where it is held
-now() {
-  for f in "$v/$1.d/$FR_LENT" "$s/$1.d/$FR_LENT"; do
-    if [ -f "$f" ]; then sed -n '1s/^# fleetrecover \([^ ]*\).*/\1/p' "$f"; return; fi
+unit_property() { systemctl show -p "$2" -- "$1" 2>/dev/null | sed -n "s/^$2=//p"; }
+is_loaded() { [ "$(unit_property "$1" LoadState)" = loaded ]; }
+# Prints the id of the instance that a unit would start, or nothing if the unit is blocked.
+current_instance() {
+  for override in "$runtime_unit_dir/$1.d/$FR_LENT" "$unit_dir/$1.d/$FR_LENT"; do
+    if [ -f "$override" ]; then sed -n '1s/^# fleetrecover \([^ ]*\).*/\1/p' "$override"; return; fi
   done
-  [ -f "$s/$1.d/$FR_HELD" ] || echo "$1"
+  [ -f "$unit_dir/$1.d/$FR_HELD" ] || echo "$1"
 }
-# whether a unit is k3s's or RKE2's server: sets `own` to which
-inner() {
-  case $(said "$1" ExecStart) in */k3s' server '*) own=k3s ;; */rke2' server '*) own=rke2 ;; *) return 1 ;; esac
+# Succeeds if a unit is the server of k3s or RKE2, and sets $distribution.
+is_distribution() {
+  case $(unit_property "$1" ExecStart) in
+  */k3s' server '*) distribution=k3s ;;
+  */rke2' server '*) distribution=rke2 ;;
+  *) return 1 ;;
+  esac
 }
-# the etcd of RKE2's container, which outlives its service; one in another network namespace is a workload's
-left() {
-  inner "$1" && [ "$own" = rke2 ] || return 0
-  for q in $(pgrep -x etcd); do
-    net=$(readlink "/proc/$q/ns/net") && host=$(readlink /proc/1/ns/net) && [ "$net" != "$host" ] && continue
-    if tr '\000' '\n' <"/proc/$q/cmdline" 2>/dev/null | grep -qx -e '--config-file=/.*/server/db/etcd/config'; then
-      echo "$q"
+# Prints the pid of the etcd in RKE2's container, which outlives its service. One in another network namespace is a workload's.
+leftover_pids() {
+  is_distribution "$1" && [ "$distribution" = rke2 ] || return 0
+  for etcd_pid in $(pgrep -x etcd); do
+    net=$(readlink "/proc/$etcd_pid/ns/net") && host=$(readlink /proc/1/ns/net) && [ "$net" != "$host" ] && continue
+    if tr '\000' '\n' <"/proc/$etcd_pid/cmdline" 2>/dev/null | grep -qx -e '--config-file=/.*/server/db/etcd/config'; then
+      echo "$etcd_pid"
     fi
   done
 }
-runs() {
-  p=$(said "${1%%+*}" MainPID)
-  if [ "${p:-0}" = 0 ]; then [ -n "$(left "$1")" ]; return; fi
-  m=$(tr '\000' '\n' <"/proc/$p/environ" 2>/dev/null | sed -n "s/^$FR_MARK=//p")
-  [ "${m:-${1%%+*}}" = "$1" ]
+is_running() {
+  pid=$(unit_property "${1%%+*}" MainPID)
+  if [ "${pid:-0}" = 0 ]; then [ -n "$(leftover_pids "$1")" ]; return; fi
+  mark=$(tr '\000' '\n' <"/proc/$pid/environ" 2>/dev/null | sed -n "s/^$FR_MARK=//p")
+  [ "${mark:-${1%%+*}}" = "$1" ]
 }
-status() {
-  if runs "$1"; then echo running
-  elif [ "$(said "${1%%+*}" SubState)" = auto-restart ] && [ "$(now "${1%%+*}")" = "$1" ]; then echo restarting
+instance_status() {
+  if is_running "$1"; then echo running
+  elif [ "$(unit_property "${1%%+*}" SubState)" = auto-restart ] && [ "$(current_instance "${1%%+*}")" = "$1" ]; then echo restarting
   else echo exited; fi
 }
-policy() {
-  if [ -f "$r/$1/policy" ]; then cat "$r/$1/policy"
-  elif [ "$(now "$1")" != "$1" ]; then echo no
-  else case $(said "$1" UnitFileState) in disabled|masked*|linked*|bad|'') echo no ;; *) echo always ;; esac; fi
+restart_policy() {
+  if [ -f "$records/$1/policy" ]; then cat "$records/$1/policy"
+  elif [ "$(current_instance "$1")" != "$1" ]; then echo no
+  else case $(unit_property "$1" UnitFileState) in disabled|masked*|linked*|bad|'') echo no ;; *) echo always ;; esac; fi
 }
-name() { cat "$r/$1/name" 2>/dev/null || echo "${1%.service}"; }
-# the id of the one with that name
-named() {
-  for d in "$r"/*; do
-    if [ -f "$d/name" ] && [ "$(cat "$d/name")" = "$1" ]; then echo "${d##*/}"; return; fi
+instance_name() { cat "$records/$1/name" 2>/dev/null || echo "${1%.service}"; }
+# Prints the id of the instance with that name.
+instance_named() {
+  for record in "$records"/*; do
+    if [ -f "$record/name" ] && [ "$(cat "$record/name")" = "$1" ]; then echo "${record##*/}"; return; fi
   done
-  if [ ! -e "$r/$1.service" ] && there "$1.service"; then echo "$1.service"; fi
+  if [ ! -e "$records/$1.service" ] && is_loaded "$1.service"; then echo "$1.service"; fi
 }
