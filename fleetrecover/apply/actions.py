@@ -16,6 +16,7 @@ from fleetrecover.diagnosis.advice import to_get_image
 from fleetrecover.errors import CommandFailed, InputError
 from fleetrecover.inventory.rke_state import etcd_certificates
 from fleetrecover.language import _, counted, formatted
+from fleetrecover.survey import _rke_state
 from fleetrecover.util.files import read_bytes
 from fleetrecover.util.parsing import load_json
 
@@ -66,7 +67,7 @@ def install_certificates(driver: Driver, step: s.InstallCertificates) -> str:
             read, write = probes.file_bytes(path).command, actions.install_file(path, step.owner)
             driver.relay(step, step.source, read, write, path, again=True)
         return counted(len(step.files), "file")
-    bundle = read_bundle(Path(step.source))
+    bundle = _rke_state.certificates_read_from(driver.survey, step.source) or read_bundle(Path(step.source))
     for path in step.files:
         content = bundle.get(posixpath.basename(path))
         if content is None:
