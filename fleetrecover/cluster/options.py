@@ -45,6 +45,7 @@ class RecoverOptions:
     image: str = field(default="", kw_only=True)  # the image for that instance
     always_learners: bool = False  # as in plans that earlier releases saved; see `planning.join.joins_as_learner`
     failed: frozenset[str] = field(default=frozenset(), kw_only=True)  # those of `dead` that have failed during the run
+    is_lossless: bool = field(default=False, kw_only=True)  # the run has shown that its next survivor lacks no write
     forgetful: frozenset[str] = field(default=frozenset(), kw_only=True)  # the run saw them panic for lack of entries
     saved_bump: int = 0  # the bump of the saved plan that is run
     bump: int = field(default=0, kw_only=True)  # the amount of --bump-revision; 0 lets the plan choose

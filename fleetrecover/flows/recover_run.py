@@ -57,7 +57,7 @@ from fleetrecover.planning.conclusion import (
     excluded,
 )
 from fleetrecover.planning.ending import remaining_work
-from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.plan import Plan, RevisionAction, RevisionChange
 from fleetrecover.planning.units import HOLD
 from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.steps import (
@@ -263,8 +263,8 @@ class RecoveryRun:
         if is_rebuilding and applied.method is not None:
             options = replace(options, method=applied.method.name)
         # No plan that is accepted here loses a write, so only the confirmed one may raise the revision.
-        if not (is_rebuilding and applied.revision is not None and applied.revision.bump):
-            options = replace(options, keep_revision=True, bump=0)
+        if not is_rebuilding or applied.revision == RevisionChange(RevisionAction.NONE):
+            options = replace(options, is_lossless=True, bump=0)
         self.env.memory.along = ()
         try:
             if is_rebuilding:

@@ -315,9 +315,7 @@ class RestoreRun:
         env = RecoverEnvironment(
             means.fleet, self._left_out.transport(), means.events, _unconfirmed, means.sleep, means.clock
         )
-        options = self._left_out.options(
-            RecoverOptions(frozenset(plan.left_out) - set(plan.unable), keep_revision=True)
-        )
+        options = self._left_out.options(RecoverOptions(frozenset(plan.left_out) - set(plan.unable), is_lossless=True))
         try:
             survey, diagnosis, recovery = look(env, options, run=new_run(seen))
         except (Refused, Undetermined) as refusal:

@@ -43,6 +43,7 @@ from fleetrecover.planning.start import start_stages, with_dependents_restarted
 from fleetrecover.planning.units import units_of_plan
 from fleetrecover.runtime import FENCES_FROM, runtime_of
 from fleetrecover.steps import FinishRun, Stage, stage
+from fleetrecover.survivor.choice import ProofKind
 
 
 def make_plan(
@@ -189,7 +190,8 @@ def _remedy_stages(ctx: PlanContext, diagnosis: Diagnosis, seen: Survey | None) 
         ctx.survivor = run.survivor if run is not None and fixed else diagnosis.choice.survivor
         if not ctx.is_adopted(ctx.survivor_node) and (found := survivor_obstacle(ctx.survey, ctx.survivor_node)):
             raise Refused.unchanged(found.message, hint=found.advice or None)
-        ctx.revision = decide_revision(replace(ctx, survey=seen or ctx.survey), diagnosis.choice)
+        choice = replace(diagnosis.choice, proof=ProofKind.COMPLETE) if ctx.options.is_lossless else diagnosis.choice
+        ctx.revision = decide_revision(replace(ctx, survey=seen or ctx.survey), choice)
         ctx.method = choose_method(ctx, survivor_is_fixed=fixed)
         method = REGISTRY[ctx.method.name]
         if refusals := method.refusals(ctx):

@@ -71,6 +71,8 @@ def test_the_second_voter_of_two_is_left_out_although_it_is_unreachable(monkeypa
     before_step(monkeypatch, s.AddMember, "n3", lambda: world.power(world.host("n2"), "cut"))
     report = recover(env(world), RecoverOptions(method="reset"))
     assert (report.exit_code, report.missing) == (10, ("n2",))
+    first, second = (kept.pin.bump for __, kept in sorted(world.host("n1").kept.items()))
+    assert first > 0 and second == 0, "a rebuild that loses nothing records so, in case it has to be resumed"
     assert available(world) == {1, 3} and has_all_writes(world)
 
 

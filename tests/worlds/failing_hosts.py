@@ -1,7 +1,7 @@
 """Generated outages in which a host fails during the recovery while clients write, and the oracle for them.
 
 F1: a write that is acknowledged during the run, or was served before it, is served after it.
-F2: when every host is back and sound, no second cluster serves beside the first.
+F2: when the lost hosts run again beyond a partition, no second cluster serves beside the first.
 F3: a run that has left the host out ends with 10, takes writes, and names the host.
 """
 
@@ -19,7 +19,7 @@ from tests.worlds.outage_series import serving
 from tests.worlds.outages import draw
 from tests.worlds.world import Hazard, World
 
-KINDS = ("break", "break", "power", "cut")
+KINDS = ("break", "break", "power", "cut", "cut")
 
 
 @dataclass
@@ -54,6 +54,10 @@ def judge_failing_host(seed: int) -> Trial:
     dice = random.Random(f"failing {seed}")
     world, command = outage(seed, dice)
     hazard = Hazard(dice.randint(1, 40), dice.choice(KINDS), dice.choice(world.hosts).name)
+    if dice.random() < 0.4:  # only a few effects come after the first acknowledged write, and they risk the most
+        hazard.after, hazard.when = dice.randint(1, 6), lambda now: now.leader() is not None
+    if hazard.kind == "cut":
+        hazard.others = tuple(host.name for host in dice.sample(world.hosts, min(len(world.hosts), dice.randint(0, 2))))
     if dice.random() < 0.25:
         dice.choice(world.hosts).is_broken = True
     before = world.copy()
@@ -100,7 +104,7 @@ def _no_second_cluster(before: World, world: World, command: Command) -> Iterato
     for host in after.hosts:
         host.is_broken = False
         if host.trouble and not before.host(host.name).trouble:
-            after.power(host, "")
+            after.power(host, "cut")
     after.settle()
     # A cluster of hosts that were out of reach from the start is none of the run's making.
     leaders = [host for host in after.hosts if host.process and host.process.leads and host.process.serving]

@@ -60,7 +60,8 @@ class Hands(Driver):
             self.world.power(self.world.host(hazard.host), "off")
             self.world.host(hazard.host).gone |= hazard.kind == "burn"
         elif hazard.kind == "cut":
-            self.world.power(self.world.host(hazard.host), "cut")
+            for name in (hazard.host, *hazard.others):
+                self.world.power(self.world.host(name), "cut")
         elif hazard.kind == "break":
             self.world.host(hazard.host).is_broken = True
         else:

@@ -14,6 +14,7 @@ import fleetrecover.survivor.evidence as chosen_module
 from fleetrecover.diagnosis.quorum_lost import without_quorum
 from fleetrecover.errors import Refused
 from fleetrecover.flows.recover_run import RecoveryRun
+from fleetrecover.planning._failed_hosts import Attempt
 from fleetrecover.survivor.candidates import Candidate
 from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
 from tests.conftest import WORLDS as WORLDS_SEED
@@ -110,6 +111,15 @@ def test_parsed_wals_match_the_simulated_disks() -> None:
 
 
 # --- a judge that cannot fail is no judge -----------------------------------------------------------------------------
+
+
+def test_the_oracle_for_failing_hosts_catches_a_run_without_its_guards(
+    product: None, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(RecoveryRun, "_is_only_cluster", lambda *_: True)
+    monkeypatch.setattr(Attempt, "keeps_every_write", lambda *_: True)
+    found = {failure.invariant for seed in range(301, 361, 2) for failure in judge_failing_host(seed).failures}
+    assert found == {"F1", "F2"}
 
 
 def first_in_the_list(candidates: Any, names: Any, override: Any = None) -> Choice | NoChoice:

@@ -29,6 +29,7 @@ class Hazard:
     kind: str
     host: str = ""
     when: Callable[[World], object] | None = None
+    others: tuple[str, ...] = ()  # cut off together with `host`
 
 
 class World(Etcds):
