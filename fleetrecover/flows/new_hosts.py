@@ -12,22 +12,30 @@ from fleetrecover.apply.actions import read_bundle, read_like
 from fleetrecover.apply.events import Events
 from fleetrecover.cluster.certificates import files_missing
 from fleetrecover.cluster.instances import derived_instance, future_instance, model_for, noun_for, own_container
-from fleetrecover.cluster.members import ClusterMember
+from fleetrecover.cluster.members import ClusterMember, host_of_url
 from fleetrecover.cluster.obstacles import not_supplied
 from fleetrecover.commands import probes
 from fleetrecover.commands.restore import operating_system
 from fleetrecover.diagnosis.advice import to_get_image
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import FormatError, InputError, Refused, RemoteError, Undetermined
-from fleetrecover.facts import Definition, NodeFacts, Survey
+from fleetrecover.facts import Container, Definition, NodeFacts, Survey
 from fleetrecover.inventory.rke_state import etcd_settings
 from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning.instances import survivor_without_instance, with_survivor_instance
 from fleetrecover.planning.new_hosts import Made, OldMember, data_places, from_rke_settings, from_templates
 from fleetrecover.remote import look_at
-from fleetrecover.runtime import RkeEtcd, kind_of, named_by_unit, runtime_of, with_flags, with_image
-from fleetrecover.runtime.portable import _passwords
+from fleetrecover.runtime import (
+    RkeEtcd,
+    _passwords,
+    kind_of,
+    named_by_unit,
+    rke_container,
+    runtime_of,
+    with_flags,
+    with_image,
+)
 from fleetrecover.snapshots import definitions
 from fleetrecover.snapshots.advice import reachable
 from fleetrecover.snapshots.archive import Attachments
@@ -35,7 +43,8 @@ from fleetrecover.snapshots.bucket import BucketStore
 from fleetrecover.snapshots.listing import hosts_by_name, list_snapshots
 from fleetrecover.snapshots.store import obtain
 from fleetrecover.snapshots.transfer import silent
-from fleetrecover.survey.prerequisites import with_donors, with_instances
+from fleetrecover.survey import _rke_state
+from fleetrecover.survey.prerequisites import Bundle, with_donors, with_instances
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.util._secrets import remember
 from fleetrecover.util.parsing import load_json
@@ -43,6 +52,7 @@ from fleetrecover.util.signals import scratch
 
 Source = tuple[OldMember, ...] | RkeEtcd
 """What the new definitions are made from."""
+_RKE_DATA = "/var/lib/etcd"
 
 
 @dataclass
@@ -189,7 +199,8 @@ def survivor_definition(survey: Survey, diagnosis: Diagnosis, finder: Definition
     if node is None or model_for(survey, node) is not None:
         return None
     made = finder.definitions(survey, diagnosis.seats, [node], lambda: _latest_attachments(survey, finder.transport))
-    check_ready(survey, finder.transport, made, supplied=read_bundle(finder.like))
+    supplied = {*read_bundle(finder.like), *map(posixpath.basename, node.supplied_files)}
+    check_ready(survey, finder.transport, made, supplied=supplied)
     if node.data is None or data_places(survey, made).get(node.name, ("", ""))[0] not in (
         node.data.path,
         node.data.real,
@@ -203,19 +214,49 @@ def survivor_definition(survey: Survey, diagnosis: Diagnosis, finder: Definition
 
 
 def with_like_certificates(survey: Survey, transport: Transport, like: Path | None) -> Survey:
-    """Judge the hosts that lack certificates as if those in `--like` were installed. Raises InputError."""
+    """Judge the hosts that lack certificates as if those in `--like`, or in the database, were installed. Raises InputError."""
+    if like is None and (removed := _removed_rke_containers(survey)):
+        return _with_supplied(survey, transport, removed, {})
     lacking = [node for node in survey.nodes if node.accessible and (node.donor or files_missing(node))]
-    if not lacking or not (bundle := read_bundle(like)):
+    if not lacking:
         return survey
     instances = {node.name: own_container(survey, node) or derived_instance(survey, node) for node in lacking}
     known = {name: each for name, each in instances.items() if each}
-    return with_donors(with_instances(survey, transport, known, bundle), transport)
+    if bundle := read_bundle(like):
+        return _with_supplied(survey, transport, known, bundle)
+    return _rke_state.with_stored_certificates(survey, transport, known)
+
+
+def _with_supplied(survey: Survey, transport: Transport, instances: Mapping[str, Container], bundle: Bundle) -> Survey:
+    """Read what these instances lack, and look for it in `bundle`, then on other hosts, then in the database."""
+    survey = with_donors(with_instances(survey, transport, instances, bundle), transport)
+    return _rke_state.with_stored_certificates(survey, transport, instances)
+
+
+def _removed_rke_containers(survey: Survey) -> dict[str, Container]:
+    """Return RKE's standard container for each host whose data looks like RKE's, if no host has a container left.
+
+    Only its certificates' paths are used, so that a diagnosis can name the missing ones before `--image` is given.
+    """
+    if any(node.containers for node in survey.nodes):
+        return {}
+    found = {}
+    for node in survey.nodes:
+        if not node.accessible or node.log is None or node.data is None or named_by_unit(survey.fleet, node.host):
+            continue
+        own = next((each for each in node.log.configuration_at_end.members if each.id == node.log.node_id), None)
+        url = own.peer_urls[0] if own is not None and own.name.startswith("etcd-") and own.peer_urls else ""
+        if url.startswith("https://") and node.data.path.endswith(_RKE_DATA):
+            settings = RkeEtcd("", prefix=node.data.path.removesuffix(_RKE_DATA) or "/")
+            spec = rke_container(settings, node.name, host_of_url(url), internal=False)
+            found[node.name] = future_instance(survey, node, spec)
+    return found
 
 
 def with_definitions(survey: Survey, transport: Transport, made: Mapping[str, Definition], like: Path | None) -> Survey:
     """Read what the hosts lack for these definitions. A survey cannot know that while no host has an instance."""
     instances = {name: future_instance(survey, survey.node(name), definition) for name, definition in made.items()}
-    return with_donors(with_instances(survey, transport, instances, read_bundle(like)), transport)
+    return _with_supplied(survey, transport, instances, read_bundle(like))
 
 
 def with_survivor_definition(survey: Survey, diagnosis: Diagnosis, finder: DefinitionFinder) -> Survey:
