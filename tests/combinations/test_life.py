@@ -43,7 +43,8 @@ class Life:
         if words[0] in ("recover", "undelete", "undo", "clean") or words[:2] == ["snapshot", "restore"]:
             words += ["--yes", self.lab.name]
         file = self.desk / str(next(self._numbers))
-        ran = self.witness.run(self.site.tool, *words, "--trace", f"{file}.trace", "--log", f"{file}.log")
+        trace = self.desk / "0" if words[0] == "support" else file  # `support` packs the first command's trace
+        ran = self.witness.run(self.site.tool, *words, "--trace", f"{trace}.trace", "--log", f"{file}.log")
         assert ran.code in codes
         return ran
 
