@@ -8,6 +8,7 @@
 |-|-|
 | auto, reseed, reset | `fleetrecover recover --method …` |
 | confirmed | `auto` on a terminal without `--yes`. Its times count from the typed confirmation |
+| from | with `--off`: `recover --from HOST` on a terminal, without an inventory. Each answer is typed at once |
 | remote | `auto` from a bastion behind `--mbit` and `--rtt`, while the other contenders have a direct connection |
 | writable-first | a reseed with `--writable-first` |
 | runbook | a careful bash script of the runbook (runbook.sh), one kept connection to each host |
@@ -41,6 +42,7 @@ import sys
 import tempfile
 import threading
 import time
+import tomllib
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, redirect_stdout, suppress
@@ -52,6 +54,7 @@ from itertools import cycle, pairwise, product
 from operator import attrgetter
 from pathlib import Path
 from statistics import median
+from typing import Any
 
 from benchmarks.dataset import QUOTA, Dataset, Outage, etcd_flags
 from fleetrecover.diagnosis.result import Verdict
@@ -163,6 +166,26 @@ def confirmed(scene: Scene) -> None:
     scene.require_success(command, session.code, session.text)
 
 
+def from_nothing(scene: Scene) -> None:
+    """Recover on a terminal without an inventory, and answer each question at once."""
+    inventory = scene.directory / "new" / "hosts.toml"
+    inventory.parent.mkdir()
+
+    def written() -> dict[str, Any]:
+        return tomllib.loads(inventory.read_text())
+
+    def dead() -> str:
+        off = {scene.lab.host(name).address for name in scene.dead}
+        return " ".join(host["name"] for host in written()["hosts"] if host["address"] in off) + "\n"
+
+    command = [sys.executable, "-m", "fleetrecover", "recover", "--from", scene.lab.host(scene.survivor).address]
+    answers = {"declare them dead: ": dead, "to continue: ": lambda: written()["cluster"] + "\n"}
+    environment = scene.environment | {"FLEETRECOVER_SSH_CONFIG": str(scene.directory / "ssh_config")}
+    with redirect_stdout(StringIO()):
+        session = on_terminal(command, answers, env=environment, cwd=inventory.parent)
+    scene.require_success(command, session.code, session.text)
+
+
 def runbook(scene: Scene) -> None:
     """The script."""
     others = [host.name for host in scene.lab.hosts if host.running and host.name != scene.survivor]
@@ -201,6 +224,7 @@ def playbook() -> str:
 CONTENDERS: Mapping[str, Callable[[Scene], None]] = {
     "auto": ours("auto"),
     "confirmed": confirmed,
+    "from": from_nothing,
     "remote": ours("auto"),
     "reseed": ours("reseed"),
     "writable-first": ours("reseed", "--writable-first"),
@@ -223,7 +247,7 @@ def ssh_config(lab: Lab, path: Path, proxies: Mapping[str, Proxy]) -> None:
     for host in lab.hosts:
         proxy = proxies.get(host.name)
         where = ["HostName 127.0.0.1", f"Port {proxy.port}"] if proxy else [f"HostName {host.address}"]
-        lines += [f"Host {host.name}", *where]
+        lines += [f"Host {host.name} {host.address}", *where]
     (path / "ssh_config").write_text("\n".join([*lines, ""]))
 
 
