@@ -73,7 +73,7 @@ def test_the_manual_lists_the_table():
     for each in PROGRAMS:
         rows.setdefault((each.need, each.purpose + "; has a substitute" * bool(each.substitute)), []).append(each.name)
     table = "".join(f"| `{'`, `'.join(names)}` | {need} | {purpose} |\n" for (need, purpose), names in rows.items())
-    assert table in (Path(__file__).parents[2] / "docs/install.md").read_text(), table
+    assert table in (Path(__file__).parents[2] / "docs/reference.md").read_text(), table
 
 
 def on_a_node(shell, path, *commands):

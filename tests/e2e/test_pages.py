@@ -20,7 +20,7 @@ from tests.e2e.conftest import Fleet
 from tests.e2e.test_init import init
 from tests.e2e.tool import ROOT, Ran
 from tests.pictures import LANGUAGES, screen
-from tests.pictures.outage import record
+from tests.pictures.outage import record, record_machines_off
 from tests.site.test_pages import WRITTEN, commands
 
 pytestmark = pytest.mark.lab
@@ -55,8 +55,16 @@ def test_the_documented_practice_commands_succeed(page: str, tmp_path: Path) -> 
         )
 
 
-def test_the_readmes_commands_run_as_printed_outside_the_checkout(fleet: Fleet, tmp_path: Path) -> None:
-    """Only the address and the time are replaced, and `--yes` answers the prompts. `pip` and `make` set up this very run."""
+DELETIONS = (
+    "recover --from root@10.0.0.11",
+    "history",
+    "undelete --namespace shop --yes prod",
+    "snapshot restore nightly --at 14:02 --replace-living",
+)
+
+
+def test_the_commands_that_bring_deletions_back_run_as_printed_without_an_inventory(fleet: Fleet, tmp_path: Path) -> None:
+    """Only the address and the time are replaced, and `--yes` answers the prompts."""
     lab, tool = fleet(1, "3.5.16", kubernetes_version="1.34.3")
     client, lease = lab.client(), "/registry/leases/kube-system/kube-controller-manager"
     wait_until(lambda: bool(client.keys(lease)), "a Lease, which dates the revisions", 240)
@@ -73,18 +81,15 @@ def test_the_readmes_commands_run_as_printed_outside_the_checkout(fleet: Fleet, 
         "FLEETRECOVER_STATE": str(tmp_path / "state"),
         "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
     }
-    blocks = re.findall(r"```sh\n(.*?)```", (ROOT / "README.md").read_text(encoding="utf-8"), re.DOTALL)
-    lines = [line.partition("#")[0].strip() for line in "".join(blocks).splitlines()]
-    for line in (each for each in lines if each and not each.startswith(("pip ", "make "))):
-        typed = line.replace("10.0.0.11", lab.hosts[0].address).replace("14:02", moment)
-        if re.match("fleetrecover (recover|undelete|snapshot restore)", line):
+    assert set(DELETIONS) <= said()
+    for line in DELETIONS:
+        typed = "fleetrecover " + line.removesuffix(" --yes prod").replace("10.0.0.11", lab.hosts[0].address).replace("14:02", moment)
+        if line.startswith(("undelete", "snapshot restore")):
             typed += f" --yes {tomllib.loads((tmp_path / 'hosts.toml').read_text())['cluster']}"
-        is_recorded = "outage.json" in line  # a file of the checkout, in which quorum is lost
-        where = ROOT if is_recorded else tmp_path
         done = subprocess.run(
-            ["sh", "-c", typed], env=os.environ | settings, cwd=where, capture_output=True, text=True, check=False
+            ["sh", "-c", typed], env=os.environ | settings, cwd=tmp_path, capture_output=True, text=True, check=False
         )
-        assert done.returncode == (11 if is_recorded else 0), f"{typed}\n{done.stderr}{done.stdout}"
+        assert done.returncode == 0, f"{typed}\n{done.stderr}{done.stdout}"
         if "undelete" in line:
             assert client.keys("/registry/namespaces/shop")
 
@@ -92,16 +97,27 @@ def test_the_readmes_commands_run_as_printed_outside_the_checkout(fleet: Fleet, 
 def wording(text: str) -> str:
     """A screen without what differs between runs: ids, numbers, line breaks, and the notes on slow steps."""
     lasting = re.sub(r"(?m)^   · .*(\n {7}.*)*", "", text)
-    return re.sub(r"sha256:[0-9a-f]+|(?<![0-9a-z])[0-9a-f]{4}(?![0-9a-z])|[\d,.\s]", "", lasting)
+    return re.sub(r"sha256:[0-9a-f]+|etcd-[0-9a-f]{6}|[0-9a-f]{15,16}|(?<![0-9a-z])[0-9a-f]{4}(?![0-9a-z])|[\d,.\s]", "", lasting)
+
+
+def assert_current(screens: dict[str, str], ending: str, cluster: str) -> None:
+    for name, text in screens.items():
+        now = Text.from_ansi(text).plain.replace(cluster, "prod")
+        assert wording(now) == wording(screen(name + ending).plain), f"{now}\nrun python -m tests.pictures --lab"
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("ending", LANGUAGES)
 def test_the_recorded_screens_are_current(fleet: Fleet, ending: str) -> None:
     lab, tool = fleet(3)
-    for name, text in record(lab, tool, LANGUAGES[ending]).items():
-        now = Text.from_ansi(text).plain.replace(lab.name, "prod")
-        assert wording(now) == wording(screen(name + ending).plain), f"{now}\nrun python -m tests.pictures --lab"
+    assert_current(record(lab, tool, LANGUAGES[ending]), ending, lab.name)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("ending", LANGUAGES)
+def test_the_recorded_screens_of_two_machines_off_are_current(fleet: Fleet, ending: str, tmp_path: Path) -> None:
+    lab, _ = fleet(3)
+    assert_current(record_machines_off(lab, tmp_path, LANGUAGES[ending]), ending, lab.name)
 
 
 ELSEWHERE = {
@@ -112,12 +128,10 @@ ELSEWHERE = {
     "lab up --kubernetes-version 1.34.3 --etcd 3.5.16 --runtime static-pod",
     "snapshot restore s3://backups/prod/nightly.zip",  # test_bucket.py
     "snapshot restore ./backups/nightly.zip",  # test_new_hosts.py
-    "undelete --namespace shop --yes prod",  # test_history.py
-    *(
-        "history",
-        "undelete --namespace shop",
-        "snapshot restore nightly --at 14:02 --replace-living",
-    ),  # the README's test
+    *DELETIONS,
+    "recover --from ops@10.0.0.11",  # the recorded screens, and the next two
+    "recover --dead node3",
+    "snapshot restore before-upgrade --replace-living",
 }
 
 

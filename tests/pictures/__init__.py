@@ -10,6 +10,8 @@ import io
 import os
 import re
 import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
 from html import escape, unescape
 from pathlib import Path
 
@@ -21,11 +23,11 @@ from rich.text import Text
 from fleetrecover.lab import Lab
 from fleetrecover.lab.drill import EXAMPLE
 from tests.e2e.tool import Tool
-from tests.pictures.outage import COLUMNS, COMMANDS, record
+from tests.pictures.outage import COLUMNS, COMMANDS, record, record_machines_off
 
 SCREENS = Path(__file__).parent / "screens"
 DRAWN = Path(__file__).parents[2] / "docs" / "pictures"
-PICTURES = ("diagnose", "recover")
+PICTURES = ("machines-off",)
 LANGUAGES = {"": "en", ".zh": "zh"}
 """By the ending of a file's name."""
 TEXT = re.compile(r'(<text class="[^"]+-r\d+" x=")([\d.]+)(" y="[\d.]+" textLength=")([\d.]+)("[^>]*>)([^<]*)</text>')
@@ -86,17 +88,24 @@ def draw_all() -> None:
             (DRAWN / f"{name}{ending}.svg").write_text(drawn(name, ending), encoding="utf-8")
 
 
+@contextmanager
+def new_lab() -> Iterator[tuple[Lab, Path]]:
+    """A lab of three hosts, and an empty directory for the workstation."""
+    with tempfile.TemporaryDirectory(dir="/var/lib") as labs, tempfile.TemporaryDirectory() as home:
+        os.environ["FLEETRECOVER_LAB_DIR"] = labs
+        lab = Lab.up("prod")
+        try:
+            yield lab, Path(home)
+        finally:
+            lab.down()
+
+
 def record_all() -> None:
-    """Play the outage once in each language, and store its screens and the example survey."""
+    """Play the outages once in each language, and store their screens and the example survey."""
     for ending, language in LANGUAGES.items():
-        with tempfile.TemporaryDirectory(dir="/var/lib") as place:
-            os.environ["FLEETRECOVER_LAB_DIR"] = place
-            lab = Lab.up("prod")
-            try:
-                screens = record(
-                    lab, Tool(lab.inventory, Path(place, "state")), language, EXAMPLE if language == "en" else None
-                )
-            finally:
-                lab.down()
+        with new_lab() as (lab, home):
+            screens = record(lab, Tool(lab.inventory, home), language, EXAMPLE if language == "en" else None)
+        with new_lab() as (lab, home):
+            screens |= record_machines_off(lab, home, language)
         for name, text in screens.items():
             (SCREENS / f"{name}{ending}.term").write_text(text, encoding="utf-8")

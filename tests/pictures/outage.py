@@ -1,4 +1,4 @@
-"""Plays the outage of the guide on the lab, and records each command on a terminal of 80 x 24."""
+"""Plays the outages of the guides on the lab, and records each command on a terminal of 80 x 24."""
 
 from __future__ import annotations
 
@@ -24,29 +24,36 @@ COMMANDS = {
     "diagnose": "diagnose",
     "recover": "recover",
     "undo": "undo --last",
+    "machines-off": "recover --from ops@10.0.0.11",
+    "second-member": "recover --dead node3",
+    "third-member": "recover",
+    "snapshot-list": "snapshot list",
+    "snapshot-restore": "snapshot restore before-upgrade --replace-living",
 }
 """What is typed for each screen."""
 OWN = ("NO_COLOR", "FORCE_COLOR", "COLUMNS", "LINES", "TTY_COMPATIBLE")
 """Variables by which the recording machine would show in a screen."""
 WAITING = re.compile(r"^   … .*\n(?:    .*\n)*", re.MULTILINE)
 """The lines that replace the live view in CI. The live view itself leaves nothing on the screen."""
+QUESTION = re.compile(r'(?:["“](?P<cluster>\S+)["”].*|dead|失效)[:：] ?$')
+"""The confirmation, which quotes its answer, or the question for the dead hosts."""
 
 
-def on_a_terminal(tool: Tool, words: list[str], answer: str) -> str:
-    """Return what a command prints, with its colours. `answer` is typed at the prompt."""
+def on_a_terminal(tool: Tool, words: list[str], **settings: str) -> str:
+    """Return what a command prints, with its colours. Its questions are answered."""
     environment = {name: value for name, value in tool.environment.items() if name not in OWN}
-    environment |= {"TERM": "xterm-256color", "CI": "true"}
+    environment |= {"TERM": "xterm-256color", "CI": "true", **settings}
     ours, terminal = pty.openpty()
     fcntl.ioctl(terminal, termios.TIOCSWINSZ, struct.pack("HHHH", ROWS, COLUMNS, 0, 0))
-    process = subprocess.Popen(tool.argv(*words), env=environment, stdin=terminal, stdout=terminal, stderr=terminal)
+    streams = dict.fromkeys(("stdin", "stdout", "stderr"), terminal)
+    process = subprocess.Popen(tool.argv(*words), env=environment, cwd=tool.inventory.parent, **streams)
     os.close(terminal)
-    seen, asked = b"", False
+    seen = b""
     with suppress(OSError):  # Linux reports the closed terminal as EIO
         while piece := os.read(ours, 65536):
             seen += piece
-            last = seen.rpartition(b"\n")[2].decode(errors="replace")
-            if not asked and answer in last and last.rstrip().endswith((":", "：")):
-                asked = os.write(ours, f"{answer}\n".encode())
+            if asked := QUESTION.search(seen.rpartition(b"\n")[2].decode(errors="replace")):
+                os.write(ours, f"{asked['cluster'] or 'node2 node3'}\n".encode())
     os.close(ours)
     process.wait()
     return WAITING.sub("", seen.decode().replace("\r\n", "\n"))
@@ -66,7 +73,7 @@ def record(lab: Lab, tool: Tool, language: str, survey: Path | None = None) -> d
     """etcd1 stops first. The others run for two more seconds, and then lose their disks. `survey` gets that state."""
 
     def screen(name: str) -> str:
-        return on_a_terminal(tool, ["--lang", language, *COMMANDS[name].split()], lab.name)
+        return on_a_terminal(tool, ["--lang", language, *COMMANDS[name].split()])
 
     lab.client().fill("/registry/configmaps/shop/", 2000)
     screens = {"check": screen("check")}
@@ -80,3 +87,26 @@ def record(lab: Lab, tool: Tool, language: str, survey: Path | None = None) -> d
         assert tool.run_anew("survey", "--save", str(survey)).code == 0
         survey.chmod(0o644)
     return screens | {name: screen(name) for name in ("diagnose", "recover", "undo")}
+
+
+def record_machines_off(lab: Lab, home: Path, language: str) -> dict[str, str]:
+    """Two machines lose power, and come back one by one. There is no inventory, and the login is not root."""
+    tool, subnet = Tool(home / "hosts.toml", home / "state"), lab.hosts[0].address.rpartition(".")[0]
+    config = home / "ssh_config"
+    config.write_text(f"IdentityFile {lab.directory}/id_ed25519\nUserKnownHostsFile {lab.directory}/known_hosts\n")
+
+    def shown(line: str) -> str:
+        words = ["--lang", language, *line.replace("10.0.0", subnet).split()]
+        text = on_a_terminal(tool, words, FLEETRECOVER_SSH_CONFIG=str(config), FLEETRECOVER_INVENTORY="")
+        return text.replace(subnet, "10.0.0").replace(subnet.replace(".", "-"), "10-0-0")
+
+    lab.client().fill("/registry/configmaps/shop/", 2000)
+    renew_leases(lab)
+    lab.power_off("etcd2", "etcd3")
+    screens = {"machines-off": shown(COMMANDS["machines-off"])}
+    for host, name in {"etcd2": "second-member", "etcd3": "third-member"}.items():
+        lab.power_on(host)
+        screens[name] = shown(COMMANDS[name])
+    shown("snapshot save before-upgrade")
+    renew_leases(lab)
+    return screens | {name: shown(COMMANDS[name]) for name in ("snapshot-list", "snapshot-restore")}
