@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from fleetrecover.cluster.bumps import MAX_LUA_REVISION, bump_for, highest_served
 from fleetrecover.cluster.options import Remedy
+from fleetrecover.commands.schedule import BUMP_STEP
 from fleetrecover.facts import NodeFacts, RunDir
 from fleetrecover.language import _
 from fleetrecover.planning.context import PlanContext
@@ -40,8 +41,11 @@ def decide_revision(ctx: PlanContext, choice: Choice | None) -> RevisionChange |
     if recorded:
         return RevisionChange(RevisionAction.RAISE, recorded)
     db = ctx.survivor_node.db
-    bump = max(choose_bump(ctx, db.revision if db is not None else 0), ctx.options.confirmed_bump)
-    return RevisionChange(RevisionAction.RAISE, bump, requested=requested)
+    bump = choose_bump(ctx, db.revision if db is not None else 0)
+    if choice is not None and choice.outdated and not ctx.options.bump:
+        # Another workstation's recovery may have removed these members within the same step of the clock.
+        bump += BUMP_STEP
+    return RevisionChange(RevisionAction.RAISE, max(bump, ctx.options.confirmed_bump), requested=requested)
 
 
 def choose_bump(ctx: PlanContext, revision: int) -> int:

@@ -46,6 +46,12 @@ def test_removed_members_are_rebuilt_with_a_raised_revision(facts, named, surviv
     assert result.startswith("possible") and named in reason
 
 
+def test_the_revision_passes_that_of_an_unknown_recovery_at_the_same_time():
+    removal = plan_for_survey(stopped_survey(3, 0, 2), RecoverOptions(frozenset({"n2", "n3"})))
+    later = plan_for_survey(two_of_three(symptoms=Symptoms(removed=True)), WITHOUT_N3)
+    assert later.revision.bump > removal.revision.bump > 0
+
+
 def test_the_run_remembers_the_removal_after_the_fence_has_hidden_the_log():
     plan = plan_for_survey(two_of_three(symptoms=Symptoms(removed=True)), WITHOUT_N3)
     step = next(step for step in plan.steps if isinstance(step, OpenRun) and step.node == "n2")

@@ -41,4 +41,4 @@ def test_removed_members_are_only_the_best_available_and_their_revision_is_raise
 
     for name in REMOVED:
         lab.shell(name, "docker stop etcd")
-    assert tool.run("diagnose", "--json").document["remedy"] == "start"
+    assert tool.run("diagnose", "--json", "--dead", "etcd1").document["remedy"] == "start"

@@ -213,6 +213,7 @@ def test_members_that_serve_old_files_below_a_mount_get_their_disks_back_by_the_
         written |= lab.client().fill("/late/", 50)
         stop_all(lab)
         for host in lab.hosts:
+            lab.shell(host.name, ": >$(docker inspect -f '{{.LogPath}}' etcd)")  # the stops so far are the test's own
             lab.shell(host.name, f"umount {DATA}; mv /opt/old {DATA}/member; docker start etcd")
         lab.wait_healthy()
         type_lines(finding(tool, "unmounted")["advice"])
