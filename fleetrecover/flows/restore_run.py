@@ -243,9 +243,9 @@ class RestoreRun:
             if planned.name in ("quorum", RELEASE):
                 self._run_stage(driver, plan, planned)
             return
-        for error in failed.values():
-            if isinstance(error, RemoteError) and error.host in plan.dead:  # it is back, so no member was started
-                raise stopped(stage, error).after(failed, undoable=True)
+        for failure in failed.values():
+            if isinstance(failure, RemoteError) and failure.host in plan.dead:  # it is back, so no member was started
+                raise stopped(stage, failure).after(failed, undoable=True)
         if failed and (planned.name != "start" or not self._leave_out(driver.survey, plan, stage, failed)):
             self.failures.update(failed)
 

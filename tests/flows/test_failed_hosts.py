@@ -18,6 +18,7 @@ from tests.flows.test_endings import PANIC, env, fail_once, with_stopped_member
 from tests.planning.builders import with_node
 from tests.worlds import outage_series
 from tests.worlds.builders import off, on, product, say, serving, wiped  # noqa: F401 - product is a fixture
+from tests.worlds.harness import Command, type_in
 from tests.worlds.regressions import available
 from tests.worlds.step_effects import Hands
 from tests.worlds.world import World
@@ -74,6 +75,19 @@ def test_the_second_voter_of_two_is_left_out_although_it_is_unreachable(monkeypa
     first, second = (kept.pin.bump for __, kept in sorted(world.host("n1").kept.items()))
     assert first > 0 and second == 0, "a rebuild that loses nothing records so, in case it has to be resumed"
     assert available(world) == {1, 3} and has_all_writes(world)
+
+
+def test_a_rebuild_after_a_failure_is_undone_before_the_run_that_began_it():
+    world = cluster("3.3.25")
+    wiped(world, "n2", "n3")
+    world.host("n2").is_broken = True
+    original = world.host("n1").disk.writes
+    report = recover(env(world), RecoverOptions(method="reset"))
+    first, second = sorted(world.host("n1").kept)
+    assert report.run == first and "A rollback begins with that run" in report.next
+    assert [say(world, "undo", run=run).code for run in (first, second)] == [20, 0]
+    assert type_in(world, Command("undo", run=first, whatever=True)).code == 0
+    assert world.host("n1").disk.writes == original and len(world.host("n1").disk.roster().voters) == 3
 
 
 def test_two_unreachable_voters_of_three_are_not_left_out(monkeypatch):

@@ -116,7 +116,8 @@ def interrupted(
     for effects in range(1, 80):
         tried = made.copy()
         tried.hazard = Hazard(effects, kind, name)
-        answer = say(tried, "recover", *dead)
+        with stopping_at_failures():
+            answer = say(tried, "recover", *dead)
         if tried.hazard is None and where(tried, run := answer.plans[-1].run):
             return tried, run
     raise AssertionError("it never comes to that")
