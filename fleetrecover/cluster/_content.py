@@ -54,7 +54,10 @@ _ASSIGNED_ANNOTATIONS = (
     *("node.alpha.kubernetes.io/ttl", "volumes.kubernetes.io/", "csi.volume.kubernetes.io/nodeid"),
     *("cni.projectcalico.org/", "flannel.alpha.coreos.com/", "management.cattle.io/pod-"),
 )
-_ASSIGNED_FINALIZERS = ("kubernetes.io/pv", "external-attacher/", "external-provisioner.volume.kubernetes.io/")
+_ASSIGNED_FINALIZERS = (
+    *("kubernetes.io/pv", "external-attacher/", "external-provisioner.volume.kubernetes.io/"),
+    *("networking.k8s.io/service-cidr-finalizer", "service.kubernetes.io/load-balancer-cleanup"),
+)
 _ASSIGNED_TAINTS = (
     *(f"node.kubernetes.io/{name}" for name in ("not-ready", "unreachable", "unschedulable", "network-unavailable")),
     *(f"node.kubernetes.io/{name}-pressure" for name in ("memory", "disk", "pid")),

@@ -500,8 +500,9 @@ def test_history_since_lists_one_rollout_among_cron_jobs_and_heartbeats_and_unde
     wait_until(has_run_three_jobs, "three jobs", 600, 2)
     for words in ((), ("--namespace", "shop")):
         history = document(tool, "history", "--since", str(since), *words)
-        [change] = history["changes"]
-        assert (change["name"], change["parts"], history["deletions"]) == ("deployments/shop/web", ["spec"], [])
+        assert [(each["name"], each["parts"]) for each in history["changes"]] == [("deployments/shop/web", ["spec"])]
+        assert history["deletions"] == []
+    [change] = history["changes"]
     screen = tool.run("history", "--since", change["approximate_time"]).out
     assert "deploy/shop/web: spec" in screen and "wrong" not in screen
 

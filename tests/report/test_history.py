@@ -30,6 +30,7 @@ def rows(cluster):
 def test_since_lists_changed_content_with_its_parts_and_nothing_that_controllers_do():
     cluster = Cluster(WEB, "cronjobs/shop/report", "minions/worker", "configmaps/mail/c", "configmaps/shop/early")
     cluster.put("persistentvolumeclaims/shop/data")
+    cluster.put("servicecidrs/kubernetes")
     cluster.put("secrets/shop/db", ENCRYPTED + b"old")
     cluster.put("configmaps/shop/early", spec=b"before that time")
     since = cluster.later()
@@ -43,6 +44,7 @@ def test_since_lists_changed_content_with_its_parts_and_nothing_that_controllers
         cluster.put("minions/worker", spec=nested(5, 1, "node.kubernetes.io/not-ready") * (replicas - 1))
         cluster.later()
     cluster.put("persistentvolumeclaims/shop/data", spec=nested(3, "disk"))
+    cluster.put("servicecidrs/kubernetes", finalizer="networking.k8s.io/service-cidr-finalizer")
     cluster.put("configmaps/shop/new")
 
     opened, scope = OpenHistory(cluster.history), Scope(since=since)
