@@ -96,9 +96,19 @@ class RunningMember:
     def stored(
         self, keys: Iterable[bytes], *, values: bool = True, revision: int = 0
     ) -> Iterator[tuple[bytes, commands.StoredKey]]:
-        """Yield those of the keys that exist, by linearizable reads."""
+        """Yield those of the keys that exist, by linearizable reads. Large values take several smaller reads."""
         for batch in commands.batches((key, 0) for key in keys):
-            yield from self._read(commands.reads(batch, values=values, revision=revision)).items()
+            start, limit = 0, len(batch)
+            while page := batch[start : start + limit]:
+                try:
+                    found = self._read(commands.reads(page, values=values, revision=revision))
+                except TooMuch:
+                    if limit <= _SMALLEST_PAGE:
+                        raise
+                    limit = max(limit // 5, _SMALLEST_PAGE)
+                    continue
+                yield from found.items()
+                start += limit
 
     def existing(self, keys: Iterable[bytes]) -> set[bytes]:
         """Return the keys that exist."""

@@ -112,6 +112,21 @@ def test_pages_shrink_where_the_values_are_large():
     assert sorted(dict(RunningMember(survey, Etcd(), survey.nodes[0]).contents())) == keys
 
 
+def test_keys_with_large_values_are_looked_up_a_few_at_a_time():
+    keys = [b"/%04d" % number for number in range(300)]
+
+    class Etcd:
+        def upload(self, host, command, source):
+            page = re.findall(rb"/\d{4}", source.read())
+            if sum(b"/0200" <= key < b"/0220" for key in page) > 3:
+                raise TooMuch(host.name, "too much")
+            rows = [{"key": b64encode(key).decode()} for key in page]
+            return Result(command, 0, json.dumps({"responses": [{"kvs": rows}]}).encode(), b"")
+
+    survey = seen(SAME)
+    assert [key for key, _ in RunningMember(survey, Etcd(), survey.nodes[0]).stored(keys)] == keys
+
+
 def compared(keys, survivor=None, alarms=(), revision=41):
     survey = seen(SAME | {"n3": revision})
     survey = replace(survey, nodes=tuple(replace(node, alarms=alarms) for node in survey.nodes))
