@@ -10,14 +10,22 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar
 
 if TYPE_CHECKING:
     from fleetrecover.remote.config.settings import Target
-    from fleetrecover.remote.connection import _Link
 
 
-class Handover:
+class _Closable(Protocol):
+    target: Target
+
+    def close(self) -> None: ...
+
+
+_Link = TypeVar("_Link", bound=_Closable)
+
+
+class Handover(Generic[_Link]):
     """The links that closed transports have left open. While it `collects`, a transport that closes leaves its links here."""
 
     def __init__(self, *, collects: bool = False) -> None:
@@ -46,18 +54,18 @@ def _unnamed(target: Target) -> Target:
     return replace(target, label="")
 
 
-_CURRENT: ContextVar[Handover | None] = ContextVar("handover", default=None)
+_CURRENT: ContextVar[Handover[Any] | None] = ContextVar("handover", default=None)
 
 
-def current() -> Handover:
+def current() -> Handover[Any]:
     """Return the handover of the enclosing `handing_over`, or else one that keeps nothing."""
     return _CURRENT.get() or Handover()
 
 
 @contextmanager
-def handing_over() -> Iterator[Handover]:
+def handing_over() -> Iterator[Handover[Any]]:
     """Let the transports that are opened inside the block share their connections."""
-    handover = Handover(collects=True)
+    handover = Handover[Any](collects=True)
     token = _CURRENT.set(handover)
     try:
         yield handover

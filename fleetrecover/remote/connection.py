@@ -83,7 +83,7 @@ class SshTransport(Carrier):
         self._keys = Keys()
         self._host_keys = HostKeys(self._settings, self._credentials, self._scan)
         self._greetings: dict[str, _Greeting] = {}
-        self._handover = _handover.current()
+        self._handover: _handover.Handover[_Link] = _handover.current()
 
     def begin(self, hosts: Iterable[Host]) -> None:
         """Start connecting in the background. Each host's first request waits for its connection and gets its error."""
