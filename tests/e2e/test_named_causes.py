@@ -5,6 +5,7 @@ import shlex
 import pytest
 
 from fleetrecover.lab import rke
+from fleetrecover.lab.system import wait_until
 from tests.e2e.advice import finding, type_lines, types
 from tests.e2e.newcomer import newcomer_fixture  # noqa: F401 - a fixture
 from tests.e2e.outages import assert_whole
@@ -77,3 +78,19 @@ def test_a_log_that_cannot_be_read_is_unknown(newcomer, tmp_path):
     run_etcd(lab, "etcd1", str, "--log-driver=none")
     lab.wait_healthy()
     assert "etcd's log could not be read" in finding(tool, "probe-failed")["message"]
+
+
+def test_a_service_that_exits_with_a_code_is_not_said_to_be_killed(newcomer, tmp_path):
+    """Go exits with 2 on SIGQUIT, and logs nothing that is marked as fatal. Its stack dump would fill the lines that are read."""
+    lab, __ = newcomer(1, runtime="debian")
+    drop_in = "/etc/systemd/system/etcd.service.d"
+    lab.shell("etcd1", f"mkdir -p {drop_in}; printf '[Service]\\nStandardError=null\\n' >{drop_in}/quiet.conf")
+    lab.shell("etcd1", "systemctl daemon-reload; systemctl restart etcd")
+    lab.wait_healthy()
+    tool = Tool(lab.inventory, tmp_path / "state")
+    for __ in range(3):
+        lab.shell("etcd1", "kill -QUIT $(systemctl show --value -p MainPID etcd)")
+        wait_until(lambda: lab.shell("etcd1", "systemctl show --value -p MainPID etcd").strip() == "0", "the exit")
+        lab.shell("etcd1", "systemctl start etcd")
+        lab.wait_healthy()
+    assert "last with exit code 2" in finding(tool, "keeps-stopping")["message"]
