@@ -138,7 +138,7 @@ def _by_point_in_time(catalogue: Catalogue) -> list[SnapshotRow]:
 
 
 def _brief_row(row: SnapshotRow) -> TableRow:
-    name, __, state, loss, revision, nodes, size, *__ = _catalogue_row(row).cells
+    name, __, state, loss, revision, nodes, size = _catalogue_row(row).cells[:7]
     notes = [] if row.state is SnapshotState.WHOLE else [state, *filter(None, [row.first.reason])]
     if row.foreign:
         notes.append(_("of another cluster: none of its members is known here"))

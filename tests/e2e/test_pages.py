@@ -63,7 +63,9 @@ DELETIONS = (
 )
 
 
-def test_the_commands_that_bring_deletions_back_run_as_printed_without_an_inventory(fleet: Fleet, tmp_path: Path) -> None:
+def test_the_commands_that_bring_deletions_back_run_as_printed_without_an_inventory(
+    fleet: Fleet, tmp_path: Path
+) -> None:
     """Only the address and the time are replaced, and `--yes` answers the prompts."""
     lab, tool = fleet(1, "3.5.16", kubernetes_version="1.34.3")
     client, lease = lab.client(), "/registry/leases/kube-system/kube-controller-manager"
@@ -83,7 +85,9 @@ def test_the_commands_that_bring_deletions_back_run_as_printed_without_an_invent
     }
     assert set(DELETIONS) <= said()
     for line in DELETIONS:
-        typed = "fleetrecover " + line.removesuffix(" --yes prod").replace("10.0.0.11", lab.hosts[0].address).replace("14:02", moment)
+        typed = "fleetrecover " + line.removesuffix(" --yes prod").replace("10.0.0.11", lab.hosts[0].address).replace(
+            "14:02", moment
+        )
         if line.startswith(("undelete", "snapshot restore")):
             typed += f" --yes {tomllib.loads((tmp_path / 'hosts.toml').read_text())['cluster']}"
         done = subprocess.run(
@@ -97,7 +101,9 @@ def test_the_commands_that_bring_deletions_back_run_as_printed_without_an_invent
 def wording(text: str) -> str:
     """A screen without what differs between runs: ids, numbers, line breaks, and the notes on slow steps."""
     lasting = re.sub(r"(?m)^   · .*(\n {7}.*)*", "", text)
-    return re.sub(r"sha256:[0-9a-f]+|etcd-[0-9a-f]{6}|[0-9a-f]{15,16}|(?<![0-9a-z])[0-9a-f]{4}(?![0-9a-z])|[\d,.\s]", "", lasting)
+    return re.sub(
+        r"sha256:[0-9a-f]+|etcd-[0-9a-f]{6}|[0-9a-f]{15,16}|(?<![0-9a-z])[0-9a-f]{4}(?![0-9a-z])|[\d,.\s]", "", lasting
+    )
 
 
 def assert_current(screens: dict[str, str], ending: str, cluster: str) -> None:
