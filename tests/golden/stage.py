@@ -116,7 +116,7 @@ def _observed(situation: Situation) -> Callable[..., Observed]:
     return observe
 
 
-def _compared(_survey: Survey, _transport: object, sources: Any, target: Any) -> Losses:
+def _compared(_survey: Survey, _transport: object, sources: Any, target: Any, **_options: bool) -> Losses:
     """The same two objects, whichever databases are compared."""
     keys = (b"/registry/deployments/shop/web", b"/registry/secrets/shop/key")
     return summarize(sources[0].label, target.label, [(key, Effect.REMOVED) for key in keys])

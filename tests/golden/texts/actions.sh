@@ -2,11 +2,11 @@
 adopt: at most 60.0 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
-if [ -e /d/member ]; then [ ! -e /d.keep/r1/reset/member ] || exit 65; [ ! -d /d.keep/r1/reset ] || rmdir /d.keep/r1/reset; exit 0; fi
+if [ -e /d/member ]; then [ ! -e /d.keep/r1/reset/member ] || exit 65; [ ! -d /d.keep/r1/reset ] || rm -rf -- /d.keep/r1/reset; exit 0; fi
 [ -e /d.keep/r1/original ] || [ -L /d.keep/r1/original ] || : > /d.keep/r1/no-data
 case $(stat -c %u /d.keep/r1/reset/member) in 0|"$(stat -L -c %u /d)") ;; *) owner=$(stat -L -c %u:%g /d.keep/r1/reset/member); [ "$(stat -L -c %u:%g /d | sort -u)" = "$owner" ] || { chown "$owner" /d && [ "$(stat -L -c %u:%g /d | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d >&2; exit 1; } ;; esac
 mv /d.keep/r1/reset/member /d/member
-rmdir /d.keep/r1/reset
+rm -rf -- /d.keep/r1/reset
 sync -f /d 2>/dev/null || { dirname /d; find -H /d -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 undo: mv /d/member to /d.keep/r1/withdrawn, then mv the original back
 
@@ -744,11 +744,11 @@ undo: only the copy is changed
 adopt: at most 60.0 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
-if [ -e 'it'"'"'s $HOME; a b/member' ]; then [ ! -e /d.keep/r1/restored/member ] || exit 65; [ ! -d /d.keep/r1/restored ] || rmdir /d.keep/r1/restored; exit 0; fi
+if [ -e 'it'"'"'s $HOME; a b/member' ]; then [ ! -e /d.keep/r1/restored/member ] || exit 65; [ ! -d /d.keep/r1/restored ] || rm -rf -- /d.keep/r1/restored; exit 0; fi
 [ -e /d.keep/r1/original ] || [ -L /d.keep/r1/original ] || : > /d.keep/r1/no-data
 case $(stat -c %u /d.keep/r1/restored/member) in 0|"$(stat -L -c %u 'it'"'"'s $HOME; a b')") ;; *) owner=$(stat -L -c %u:%g /d.keep/r1/restored/member); [ "$(stat -L -c %u:%g 'it'"'"'s $HOME; a b' | sort -u)" = "$owner" ] || { chown "$owner" 'it'"'"'s $HOME; a b' && [ "$(stat -L -c %u:%g 'it'"'"'s $HOME; a b' | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" 'it'"'"'s $HOME; a b' >&2; exit 1; } ;; esac
 mv /d.keep/r1/restored/member 'it'"'"'s $HOME; a b/member'
-rmdir /d.keep/r1/restored
+rm -rf -- /d.keep/r1/restored
 sync -f 'it'"'"'s $HOME; a b' 2>/dev/null || { dirname 'it'"'"'s $HOME; a b'; find -H 'it'"'"'s $HOME; a b' -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 undo: mv 'it'"'"'s $HOME; a b/member' to /d.keep/r1/withdrawn, then mv the original back
 

@@ -127,8 +127,8 @@ set -eu
 umask 077
 [ -d /d.keep/r1/server-files ] || exit 0
 data=$(readlink -f /s/db/etcd 2>/dev/null) || data=/s/db/etcd
-like=$(printf '%s' "$data" | sed 's/[][*?\\]/\\&/g')
-if find /proc/[0-9]*/fd -maxdepth 1 -lname "$like/*" 2>/dev/null | grep -q .; then
+pattern=$(printf '%s' "$data" | sed 's/[][*?\\]/\\&/g')
+if find /proc/[0-9]*/fd -maxdepth 1 -lname "$pattern/*" 2>/dev/null | grep -q .; then
   exit 71
 fi
 mkdir -p 'it'"'"'s $HOME; a b'; cd 'it'"'"'s $HOME; a b'

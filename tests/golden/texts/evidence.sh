@@ -31,11 +31,13 @@ text=$(
 docker logs --tail 15 --timestamps etcd 2>&1
 
 ) || { printf '%s\n' "$text" >&2; exit 1; }
-printf '%s\n' "$text" | awk -v events='etcd Version: |starting an etcd server|Running: |ready to serve client requests|received (terminated|interrupt) signal|received signal; shutting down|(elected leader [0-9a-f]+|changed leader from [0-9a-f]+ to [0-9a-f]+) at term|slow fdatasync|sync duration of|"level":"(fatal|panic)"| C [|] |panic: |fatal error: | level=fatal |FATAL] |(^| )F[0-9]+ [0-9]+:|the kubelet has removed an earlier container with its log|a run of fleetrecover has ended' -v warnings='"level":"(warn|error)"| [WE] [|] |rejected connection.*tls: ' -v next_log='--- next log ---' '
-  $0 == next_log { line[NR] = $0; next }
+printf '%s\n' "$text" | awk -v events='etcd Version: |starting an etcd server|Running: |ready to serve client requests|received (terminated|interrupt) signal|received signal; shutting down|(elected leader [0-9a-f]+|changed leader from [0-9a-f]+ to [0-9a-f]+) at term|slow fdatasync|sync duration of|"level":"(fatal|panic)"| C [|] |panic: |fatal error: | level=fatal |FATAL] |(^| )F[0-9]+ [0-9]+:|the member has been permanently removed from the cluster|the kubelet has removed an earlier container with its log|a run of fleetrecover has ended' -v warnings='"level":"(warn|error)"| [WE] [|] |rejected connection.*tls: ' -v next_log='--- next log ---' '
+  function end_log(at) { if (!(at in line) && match(last, /^[^ ]* /)) line[at] = substr(last, 1, RLENGTH) "end of the log" }
+  $0 == next_log { end_log(last_at); last = ""; line[NR] = $0; next }
+  /^[@0-9]/ { last = $0; last_at = NR }
   $0 ~ events { line[NR] = $0; delete line[event[++e % 200]]; event[e % 200] = NR; next }
   $0 ~ warnings { line[NR] = $0; delete line[warning[++w % 30]]; warning[w % 30] = NR }
-  END { for (n = 1; n <= NR; n++) if (n in line) print substr(line[n], 1, 600) }'
+  END { end_log(last_at); for (n = 1; n <= NR; n++) if (n in line) print substr(line[n], 1, 600) }'
 
 === with_log_file
 container-logs: at most 20.0 s, 8388608 bytes, exit codes 0,1,125
@@ -64,6 +66,51 @@ curl -q --silent --globoff --noproxy '*' --max-time 5 --cacert /ca.pem --cert /c
 stoppers: at most 20.0 s, 8388608 bytes, exit codes 0
 FR_SECONDS=300
 … stoppers.sh
+
+=== last_exit
+last-exit: at most 20.0 s, 8388608 bytes, exit codes 0
+journalctl --quiet --no-pager --output cat --since '300 seconds ago' --unit k3s | awk '
+  /"level":"(error|fatal|panic)"| [CE] [|] |^[EF][0-9]+ [0-9]+:|level=(error|fatal)|^panic: / { error = substr($0, 1, 1000) }
+  /: [Mm]ain process exited, code=/ {
+    ended = ""
+    if (sub(/.*code=exited, status=/, "")) ended = ($0 + 0) " " error
+    error = ""
+  }
+  END { print ended }'
+
+=== pod_stops
+pod-stops: at most 20.0 s, 8388608 bytes, exit codes 0
+manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || manifests=
+manifests=${manifests:-/etc/kubernetes/manifests}
+manifests=${manifests%/}
+fenced_dir=$manifests.fleetrecover
+… pod-member.sh
+FR_SETTINGS='/var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet' FR_CRIO=CRI-O FR_DOCKER=Docker
+… pod-detect.sh
+cri() {
+crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s "$@"
+}
+crio_pid() {
+cri inspect --output go-template --template "{{.info.pid}}" "$1"
+}
+docker_pid() {
+docker inspect --type container --format "{{.State.Pid}}" "$1"
+}
+crio_etcd_ids() {
+cri ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | only_of_member cri inspect
+}
+docker_etcd_ids() {
+docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system | only_of_member docker inspect
+}
+FR_PREFIX=fleetrecover-pod- FR_THEIRS='labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
+… pod-engine.sh
+FR_SETTINGS='/var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet'
+… pod-stops.sh
+
+=== leads_nowhere
+own-address: at most 12.0 s, 8388608 bytes, exit codes 0
+said=$(LC_ALL=C timeout 2 bash -c 'exec 3<>"/dev/tcp/$0/$1"' 10.0.0.9 2380 2>&1)
+case $?:$said in 124:* | *"No route"* | *unreachable*) echo nowhere ;; esac
 
 === foreign_files
 foreign-files: at most 20.0 s, 8388608 bytes, exit codes 0
@@ -227,7 +274,8 @@ try() {
   if command -v bash >/dev/null && command -v timeout >/dev/null; then
     said=$(timeout 2 bash -c 'exec 3<>"/dev/tcp/$0/$1"' "$1" "$2" 2>&1)
     case $?:$said in 0:*) echo "$3 open" ;; 124:*) echo "$3 silent" ;;
-      *refused* | *"No route"* | *unreachable*) echo "$3 refused" ;; *) echo "$3 unknown" ;; esac
+      *refused* | *unreachable*) echo "$3 refused" ;; *"No route"*) echo "$3 refused" ;;
+      *) echo "$3 unknown" ;; esac
   elif command -v nc >/dev/null; then
     if nc -z -w 2 "$1" "$2" >/dev/null 2>&1; then echo "$3 open"; else echo "$3 unknown"; fi
   else echo "$3 unknown"; fi

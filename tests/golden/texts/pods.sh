@@ -3,38 +3,42 @@ fence: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: mv /etc/kubernetes/manifests/etcd.yaml /etc/kubernetes/manifests.fleetrecover/etcd.fleetrecover-r1.yaml   (and on Docker, or if etcd runs on: systemctl stop kubelet; kill ITS-PROCESS; systemctl start kubelet)
 set -eu
 umask 077
-m=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || m=
-m=${m:-/etc/kubernetes/manifests}
-m=${m%/}
-a=$m.fleetrecover
-pod_names() { sed -n "s/^  name: *[^a-z0-9]*\([a-z0-9.-]*\).*/\1/p" "$@" 2>/dev/null || true; }; label() { echo "$2" | sed -n "s/.*io.kubernetes.pod.$1\": *\"\([^\"]*\).*/\1/p" | head -n 1; }; member() { others=; if pod_names "$m"/* "$m.fleetrecover"/* | grep -qx etcd; then others=$(pod_names "$m"/*); fi; while read -r one; do said=$("$@" "$one" 2>/dev/null) || said=; case $(label uid "$said") in *-*) continue ;; esac; pod=$(label name "$said"); for other in $others; do case $pod in "$other"-*) [ "$other" = etcd ] || continue 2 ;; esac; done; echo "$one"; done; }
-settings=$(grep -hsv "^ *#" /var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet || true); case $(echo "$settings" | sed -n "s/.*container-*[Rr]untime-*[Ee]ndpoint[=: ]*\([^ ]*\).*/\1/p" | tail -n 1) in *crio.sock*) engine=CRI-O ;; *docker*) engine=Docker ;; *containerd*) engine=containerd ;; *) case $settings in *--container-runtime=remote*) engine=containerd ;; *--container-runtime=docker* | *--network-plugin=*) engine=Docker ;; *) case $(command kubelet --version 2>/dev/null) in *" v1.1"[0-9].* | *" v1.2"[0-3].*) engine=Docker ;; *) engine=containerd ;; esac ;; esac; if { ! command -v ctr && command -v crio; } >/dev/null; then engine=CRI-O; fi ;; esac
-k() {
+manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || manifests=
+manifests=${manifests:-/etc/kubernetes/manifests}
+manifests=${manifests%/}
+fenced_dir=$manifests.fleetrecover
+… pod-member.sh
+FR_SETTINGS='/var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet' FR_CRIO=CRI-O FR_DOCKER=Docker
+… pod-detect.sh
+cri() {
 crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s "$@"
 }
-pid_of() {
-k inspect --output go-template --template "{{.info.pid}}" "$1"
+crio_pid() {
+cri inspect --output go-template --template "{{.info.pid}}" "$1"
 }
-of_crio() {
-k ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | member k inspect
+docker_pid() {
+docker inspect --type container --format "{{.State.Pid}}" "$1"
 }
-of_docker() {
-docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system | member docker inspect
+crio_etcd_ids() {
+cri ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | only_of_member cri inspect
 }
-FR_CRIO=CRI-O FR_DOCKER=Docker FR_PREFIX=fleetrecover-pod- FR_THEIRS='labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
+docker_etcd_ids() {
+docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system | only_of_member docker inspect
+}
+FR_PREFIX=fleetrecover-pod- FR_THEIRS='labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
 … pod-engine.sh
-kubelet() { systemctl is-active --quiet kubelet 2>/dev/null; }
-of() { { stat -c %i "$1"; cat "$1"; } | sha256sum | cut -c 1-32; }
+kubelet_runs() { systemctl is-active --quiet kubelet 2>/dev/null; }
+manifest_id() { { stat -c %i "$1"; cat "$1"; } | sha256sum | cut -c 1-32; }
 FR_KUBELET=kubelet-to-start FR_GRACE=30 FR_TAKE_OVER=6 FR_SLOW_START=90
 … pod-changes.sh
-answers
-find_it 1f
-t="$a"/etcd.fleetrecover-r1.yaml
-mkdir -p "$a"
-if [ "${f%/*}" = "$a" ]; then n=${f##*/}; drop "${n%.yaml}"; fi
-if [ "$f" != "$t" ]; then [ ! -e "$t" ] || exit 68; mv "$f" "$t"; sync; fi
-end_pods || exit 71
-ports=$(sed -n 's/.*--listen-[a-z]*-urls=//p' "$t" | grep -o ':[0-9][0-9]*' | tr -d : | sort -u)
+engine_responds
+find_manifest 1f
+target="$fenced_dir"/etcd.fleetrecover-r1.yaml
+mkdir -p "$fenced_dir"
+if [ "${manifest%/*}" = "$fenced_dir" ]; then file=${manifest##*/}; remove_temporary "${file%.yaml}"; fi
+if [ "$manifest" != "$target" ]; then [ ! -e "$target" ] || exit 68; mv "$manifest" "$target"; sync; fi
+stop_kubelet_etcd || exit 71
+ports=$(sed -n 's/.*--listen-[a-z]*-urls=//p' "$target" | grep -o ':[0-9][0-9]*' | tr -d : | sort -u)
 for port in $ports; do
   hex=$(printf %04X "$port")
   ! grep -qi ":$hex [0-9A-F]*:0000 0A" /proc/net/tcp /proc/net/tcp6 2>/dev/null || exit 71
@@ -44,7 +48,8 @@ undo: the manifest etcd.yaml is moved back
 === has_image
 has-image: at most 30.0 s, 8388608 bytes, exit codes 0
 shown: crictl images 'it'"'"'s $HOME; a b'
-settings=$(grep -hsv "^ *#" /var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet || true); case $(echo "$settings" | sed -n "s/.*container-*[Rr]untime-*[Ee]ndpoint[=: ]*\([^ ]*\).*/\1/p" | tail -n 1) in *crio.sock*) engine=CRI-O ;; *docker*) engine=Docker ;; *containerd*) engine=containerd ;; *) case $settings in *--container-runtime=remote*) engine=containerd ;; *--container-runtime=docker* | *--network-plugin=*) engine=Docker ;; *) case $(command kubelet --version 2>/dev/null) in *" v1.1"[0-9].* | *" v1.2"[0-3].*) engine=Docker ;; *) engine=containerd ;; esac ;; esac; if { ! command -v ctr && command -v crio; } >/dev/null; then engine=CRI-O; fi ;; esac
+FR_SETTINGS='/var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet' FR_CRIO=CRI-O FR_DOCKER=Docker
+… pod-detect.sh
 if [ "$engine" = Docker ]; then
   docker inspect --type image --format '{{.Id}}' 'it'"'"'s $HOME; a b' 2>/dev/null || docker version >/dev/null
 elif [ "$engine" = CRI-O ]; then
@@ -56,7 +61,30 @@ fi
 === inside
 sh
 -c
-m=$(sed -n "s/^staticPodPath: *//p" /var/lib/kubelet/config.yaml 2>/dev/null); i=$0; m=${m:-/etc/kubernetes/manifests}; m=${m%/}; pod_names() { sed -n "s/^  name: *[^a-z0-9]*\([a-z0-9.-]*\).*/\1/p" "$@" 2>/dev/null || true; }; label() { echo "$2" | sed -n "s/.*io.kubernetes.pod.$1\": *\"\([^\"]*\).*/\1/p" | head -n 1; }; member() { others=; if pod_names "$m"/* "$m.fleetrecover"/* | grep -qx etcd; then others=$(pod_names "$m"/*); fi; while read -r one; do said=$("$@" "$one" 2>/dev/null) || said=; case $(label uid "$said") in *-*) continue ;; esac; pod=$(label name "$said"); for other in $others; do case $pod in "$other"-*) [ "$other" = etcd ] || continue 2 ;; esac; done; echo "$one"; done; }; if [ "$i" = kubelet ] || [ -e "$m/$i.yaml" ] || [ -e "$m/$i" ]; then i=; fi; settings=$(grep -hsv "^ *#" /var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet || true); case $(echo "$settings" | sed -n "s/.*container-*[Rr]untime-*[Ee]ndpoint[=: ]*\([^ ]*\).*/\1/p" | tail -n 1) in *crio.sock*) engine=CRI-O ;; *docker*) engine=Docker ;; *containerd*) engine=containerd ;; *) case $settings in *--container-runtime=remote*) engine=containerd ;; *--container-runtime=docker* | *--network-plugin=*) engine=Docker ;; *) case $(command kubelet --version 2>/dev/null) in *" v1.1"[0-9].* | *" v1.2"[0-3].*) engine=Docker ;; *) engine=containerd ;; esac ;; esac; if { ! command -v ctr && command -v crio; } >/dev/null; then engine=CRI-O; fi ;; esac; if [ "$engine" = Docker ]; then p=$(if [ "$i" ]; then docker inspect --type container --format "{{.State.Pid}}" "fleetrecover-pod-$i"; else docker ps --quiet --filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system | member docker inspect | while read -r c; do docker inspect --type container --format "{{.State.Pid}}" "$c"; done; fi | head -n 1); elif [ "$engine" = CRI-O ]; then p=$(if [ "$i" ]; then podman inspect --format "{{.State.Pid}}" "$i"; else crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s ps --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | member crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s inspect | while read -r c; do crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s inspect --output go-template --template "{{.info.pid}}" "$c"; done; fi | head -n 1); else [ "$i" ] || i=$(ctr -n k8s.io c ls -q 'labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system' | member ctr -n k8s.io c info); p=$(ctr -n k8s.io t ls | while read -r c p s; do if [ "$s" = RUNNING ] && echo "$i" | grep -qxF "$c"; then echo "$p"; fi; done | head -n 1); fi; [ "${p:-0}" != 0 ] || { echo "$0: no etcd runs" >&2; exit 1; }; while [ "${1#[A-Z]*=}" != "$1" ]; do export "${1?}"; shift; done; exec nsenter -t "$p" -m -n -r -- "$@"
+manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || manifests=
+manifests=${manifests:-/etc/kubernetes/manifests}
+manifests=${manifests%/}
+fenced_dir=$manifests.fleetrecover
+… pod-member.sh
+FR_SETTINGS='/var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet' FR_CRIO=CRI-O FR_DOCKER=Docker
+… pod-detect.sh
+cri() {
+crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s "$@"
+}
+crio_pid() {
+cri inspect --output go-template --template "{{.info.pid}}" "$1"
+}
+docker_pid() {
+docker inspect --type container --format "{{.State.Pid}}" "$1"
+}
+crio_etcd_ids() {
+cri ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | only_of_member cri inspect
+}
+docker_etcd_ids() {
+docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system | only_of_member docker inspect
+}
+FR_OWN=kubelet FR_PREFIX=fleetrecover-pod- FR_THEIRS='labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
+… pod-exec.sh
 etcd
 A=b c
 etcdctl
@@ -65,12 +93,12 @@ it's $HOME; a b
 === let_start
 restart-policy: at most 120.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 26 lines are those of fence
-if [ ! -e "$m"/etcd.yaml ]; then
-  drop etcd
-  sed -i '/^ *fleetrecover.role: joining$/s/joining/member/' "$a"/etcd.yaml
-  mv "$a"/etcd.yaml "$m"/etcd.yaml
-  rm -f "$a"/etcd.log
+# the first 30 lines are those of fence
+if [ ! -e "$manifests"/etcd.yaml ]; then
+  remove_temporary etcd
+  sed -i '/^ *fleetrecover.role: joining$/s/joining/member/' "$fenced_dir"/etcd.yaml
+  mv "$fenced_dir"/etcd.yaml "$manifests"/etcd.yaml
+  rm -f "$fenced_dir"/etcd.log
   sync
 fi
 start_pod
@@ -80,13 +108,13 @@ undo: -
 fence: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: mv /etc/kubernetes/manifests/etcd.yaml /etc/kubernetes/manifests.fleetrecover/etcd.yaml   (and on Docker, or if etcd runs on: systemctl stop kubelet; kill ITS-PROCESS; systemctl start kubelet)
 set -eu
-# the first 27 lines are those of fence
-t="$a"/etcd.yaml
-mkdir -p "$a"
-if [ "${f%/*}" = "$a" ]; then n=${f##*/}; drop "${n%.yaml}"; fi
-if [ "$f" != "$t" ]; then [ ! -e "$t" ] || exit 68; mv "$f" "$t"; sync; fi
-end_pods || exit 71
-ports=$(sed -n 's/.*--listen-[a-z]*-urls=//p' "$t" | grep -o ':[0-9][0-9]*' | tr -d : | sort -u)
+# the first 31 lines are those of fence
+target="$fenced_dir"/etcd.yaml
+mkdir -p "$fenced_dir"
+if [ "${manifest%/*}" = "$fenced_dir" ]; then file=${manifest##*/}; remove_temporary "${file%.yaml}"; fi
+if [ "$manifest" != "$target" ]; then [ ! -e "$target" ] || exit 68; mv "$manifest" "$target"; sync; fi
+stop_kubelet_etcd || exit 71
+ports=$(sed -n 's/.*--listen-[a-z]*-urls=//p' "$target" | grep -o ':[0-9][0-9]*' | tr -d : | sort -u)
 for port in $ports; do
   hex=$(printf %04X "$port")
   ! grep -qi ":$hex [0-9A-F]*:0000 0A" /proc/net/tcp /proc/net/tcp6 2>/dev/null || exit 71
@@ -95,84 +123,73 @@ undo: the manifest etcd.yaml is moved back
 
 === listing
 manifests: at most 40.0 s, 8388608 bytes, exit codes 0
-m=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || m=
-m=${m:-/etc/kubernetes/manifests}
-m=${m%/}
-a=$m.fleetrecover
-pod_names() { sed -n "s/^  name: *[^a-z0-9]*\([a-z0-9.-]*\).*/\1/p" "$@" 2>/dev/null || true; }; label() { echo "$2" | sed -n "s/.*io.kubernetes.pod.$1\": *\"\([^\"]*\).*/\1/p" | head -n 1; }; member() { others=; if pod_names "$m"/* "$m.fleetrecover"/* | grep -qx etcd; then others=$(pod_names "$m"/*); fi; while read -r one; do said=$("$@" "$one" 2>/dev/null) || said=; case $(label uid "$said") in *-*) continue ;; esac; pod=$(label name "$said"); for other in $others; do case $pod in "$other"-*) [ "$other" = etcd ] || continue 2 ;; esac; done; echo "$one"; done; }
-settings=$(grep -hsv "^ *#" /var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet || true); case $(echo "$settings" | sed -n "s/.*container-*[Rr]untime-*[Ee]ndpoint[=: ]*\([^ ]*\).*/\1/p" | tail -n 1) in *crio.sock*) engine=CRI-O ;; *docker*) engine=Docker ;; *containerd*) engine=containerd ;; *) case $settings in *--container-runtime=remote*) engine=containerd ;; *--container-runtime=docker* | *--network-plugin=*) engine=Docker ;; *) case $(command kubelet --version 2>/dev/null) in *" v1.1"[0-9].* | *" v1.2"[0-3].*) engine=Docker ;; *) engine=containerd ;; esac ;; esac; if { ! command -v ctr && command -v crio; } >/dev/null; then engine=CRI-O; fi ;; esac
-k() {
+manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || manifests=
+manifests=${manifests:-/etc/kubernetes/manifests}
+manifests=${manifests%/}
+fenced_dir=$manifests.fleetrecover
+… pod-member.sh
+FR_SETTINGS='/var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet' FR_CRIO=CRI-O FR_DOCKER=Docker
+… pod-detect.sh
+cri() {
 crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s "$@"
 }
-pid_of() {
-k inspect --output go-template --template "{{.info.pid}}" "$1"
+crio_pid() {
+cri inspect --output go-template --template "{{.info.pid}}" "$1"
 }
-of_crio() {
-k ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | member k inspect
+docker_pid() {
+docker inspect --type container --format "{{.State.Pid}}" "$1"
 }
-of_docker() {
-docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system | member docker inspect
+crio_etcd_ids() {
+cri ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | only_of_member cri inspect
 }
-FR_CRIO=CRI-O FR_DOCKER=Docker FR_PREFIX=fleetrecover-pod- FR_THEIRS='labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
+docker_etcd_ids() {
+docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system | only_of_member docker inspect
+}
+FR_PREFIX=fleetrecover-pod- FR_THEIRS='labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
 … pod-engine.sh
-kubelet() { systemctl is-active --quiet kubelet 2>/dev/null; }
-of() { { stat -c %i "$1"; cat "$1"; } | sha256sum | cut -c 1-32; }
-answers || exit 1
-u=$(ours)
-echo "$engine $(if kubelet; then echo 1; else echo 0; fi) $(pods | grep -c .)"
-for f in "$m"/* "$a"/*; do
-  :
-  if [ -f "$f" ] && grep -q etcd "$f"; then
-    n=${f##*/}
-    if echo "$u" | cut -d" " -f1 | grep -qxF "${n%.yaml}"; then r=1; else r=0; fi
-    if [ "${f%/*}" = "$m" ]; then p=1; else p=0; fi
-    echo "file $p $r $(of "$f") $(stat -c %Y "$f") $(head -c 262144 "$f" | base64 | tr -d '\n') $n"
-  fi
-done
+kubelet_runs() { systemctl is-active --quiet kubelet 2>/dev/null; }
+manifest_id() { { stat -c %i "$1"; cat "$1"; } | sha256sum | cut -c 1-32; }
+FR_ONLY='' FR_MOST=262144
+… pod-listing.sh
 
 === listing of one
 manifest: at most 40.0 s, 8388608 bytes, exit codes 0
-m=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || m=
-m=${m:-/etc/kubernetes/manifests}
-m=${m%/}
-a=$m.fleetrecover
-pod_names() { sed -n "s/^  name: *[^a-z0-9]*\([a-z0-9.-]*\).*/\1/p" "$@" 2>/dev/null || true; }; label() { echo "$2" | sed -n "s/.*io.kubernetes.pod.$1\": *\"\([^\"]*\).*/\1/p" | head -n 1; }; member() { others=; if pod_names "$m"/* "$m.fleetrecover"/* | grep -qx etcd; then others=$(pod_names "$m"/*); fi; while read -r one; do said=$("$@" "$one" 2>/dev/null) || said=; case $(label uid "$said") in *-*) continue ;; esac; pod=$(label name "$said"); for other in $others; do case $pod in "$other"-*) [ "$other" = etcd ] || continue 2 ;; esac; done; echo "$one"; done; }
-settings=$(grep -hsv "^ *#" /var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet || true); case $(echo "$settings" | sed -n "s/.*container-*[Rr]untime-*[Ee]ndpoint[=: ]*\([^ ]*\).*/\1/p" | tail -n 1) in *crio.sock*) engine=CRI-O ;; *docker*) engine=Docker ;; *containerd*) engine=containerd ;; *) case $settings in *--container-runtime=remote*) engine=containerd ;; *--container-runtime=docker* | *--network-plugin=*) engine=Docker ;; *) case $(command kubelet --version 2>/dev/null) in *" v1.1"[0-9].* | *" v1.2"[0-3].*) engine=Docker ;; *) engine=containerd ;; esac ;; esac; if { ! command -v ctr && command -v crio; } >/dev/null; then engine=CRI-O; fi ;; esac
-k() {
+manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || manifests=
+manifests=${manifests:-/etc/kubernetes/manifests}
+manifests=${manifests%/}
+fenced_dir=$manifests.fleetrecover
+… pod-member.sh
+FR_SETTINGS='/var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet' FR_CRIO=CRI-O FR_DOCKER=Docker
+… pod-detect.sh
+cri() {
 crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s "$@"
 }
-pid_of() {
-k inspect --output go-template --template "{{.info.pid}}" "$1"
+crio_pid() {
+cri inspect --output go-template --template "{{.info.pid}}" "$1"
 }
-of_crio() {
-k ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | member k inspect
+docker_pid() {
+docker inspect --type container --format "{{.State.Pid}}" "$1"
 }
-of_docker() {
-docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system | member docker inspect
+crio_etcd_ids() {
+cri ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | only_of_member cri inspect
 }
-FR_CRIO=CRI-O FR_DOCKER=Docker FR_PREFIX=fleetrecover-pod- FR_THEIRS='labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
+docker_etcd_ids() {
+docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system | only_of_member docker inspect
+}
+FR_PREFIX=fleetrecover-pod- FR_THEIRS='labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
 … pod-engine.sh
-kubelet() { systemctl is-active --quiet kubelet 2>/dev/null; }
-of() { { stat -c %i "$1"; cat "$1"; } | sha256sum | cut -c 1-32; }
-answers || exit 1
-u=$(ours)
-echo "$engine $(if kubelet; then echo 1; else echo 0; fi) $(pods | grep -c .)"
-for f in "$m"/* "$a"/*; do
-  [ "${f##*/}" = etcd.yaml ] || continue
-  if [ -f "$f" ] && grep -q etcd "$f"; then
-    n=${f##*/}
-    if echo "$u" | cut -d" " -f1 | grep -qxF "${n%.yaml}"; then r=1; else r=0; fi
-    if [ "${f%/*}" = "$m" ]; then p=1; else p=0; fi
-    echo "file $p $r $(of "$f") $(stat -c %Y "$f") $(head -c 262144 "$f" | base64 | tr -d '\n') $n"
-  fi
-done
+kubelet_runs() { systemctl is-active --quiet kubelet 2>/dev/null; }
+manifest_id() { { stat -c %i "$1"; cat "$1"; } | sha256sum | cut -c 1-32; }
+FR_ONLY=etcd.yaml FR_MOST=262144
+… pod-listing.sh
 
 === load_image
 image-load: at most 3600.0 s, 8388608 bytes, exit codes 0
 shown: ctr -n k8s.io images import -   (or podman load, docker load)
 set -eu
 umask 077
-settings=$(grep -hsv "^ *#" /var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet || true); case $(echo "$settings" | sed -n "s/.*container-*[Rr]untime-*[Ee]ndpoint[=: ]*\([^ ]*\).*/\1/p" | tail -n 1) in *crio.sock*) engine=CRI-O ;; *docker*) engine=Docker ;; *containerd*) engine=containerd ;; *) case $settings in *--container-runtime=remote*) engine=containerd ;; *--container-runtime=docker* | *--network-plugin=*) engine=Docker ;; *) case $(command kubelet --version 2>/dev/null) in *" v1.1"[0-9].* | *" v1.2"[0-3].*) engine=Docker ;; *) engine=containerd ;; esac ;; esac; if { ! command -v ctr && command -v crio; } >/dev/null; then engine=CRI-O; fi ;; esac
+FR_SETTINGS='/var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet' FR_CRIO=CRI-O FR_DOCKER=Docker
+… pod-detect.sh
 if [ "$engine" = Docker ]; then
   docker load >/dev/null
   docker inspect --type image etcd:1 >/dev/null
@@ -187,44 +204,48 @@ undo: the image stays
 
 === logs
 container-logs: at most 20.0 s, 8388608 bytes, exit codes 0,1
-m=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || m=
-m=${m:-/etc/kubernetes/manifests}
-m=${m%/}
-a=$m.fleetrecover
-pod_names() { sed -n "s/^  name: *[^a-z0-9]*\([a-z0-9.-]*\).*/\1/p" "$@" 2>/dev/null || true; }; label() { echo "$2" | sed -n "s/.*io.kubernetes.pod.$1\": *\"\([^\"]*\).*/\1/p" | head -n 1; }; member() { others=; if pod_names "$m"/* "$m.fleetrecover"/* | grep -qx etcd; then others=$(pod_names "$m"/*); fi; while read -r one; do said=$("$@" "$one" 2>/dev/null) || said=; case $(label uid "$said") in *-*) continue ;; esac; pod=$(label name "$said"); for other in $others; do case $pod in "$other"-*) [ "$other" = etcd ] || continue 2 ;; esac; done; echo "$one"; done; }
-settings=$(grep -hsv "^ *#" /var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet || true); case $(echo "$settings" | sed -n "s/.*container-*[Rr]untime-*[Ee]ndpoint[=: ]*\([^ ]*\).*/\1/p" | tail -n 1) in *crio.sock*) engine=CRI-O ;; *docker*) engine=Docker ;; *containerd*) engine=containerd ;; *) case $settings in *--container-runtime=remote*) engine=containerd ;; *--container-runtime=docker* | *--network-plugin=*) engine=Docker ;; *) case $(command kubelet --version 2>/dev/null) in *" v1.1"[0-9].* | *" v1.2"[0-3].*) engine=Docker ;; *) engine=containerd ;; esac ;; esac; if { ! command -v ctr && command -v crio; } >/dev/null; then engine=CRI-O; fi ;; esac
-k() {
+manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || manifests=
+manifests=${manifests:-/etc/kubernetes/manifests}
+manifests=${manifests%/}
+fenced_dir=$manifests.fleetrecover
+… pod-member.sh
+FR_SETTINGS='/var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet' FR_CRIO=CRI-O FR_DOCKER=Docker
+… pod-detect.sh
+cri() {
 crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s "$@"
 }
-pid_of() {
-k inspect --output go-template --template "{{.info.pid}}" "$1"
+crio_pid() {
+cri inspect --output go-template --template "{{.info.pid}}" "$1"
 }
-of_crio() {
-k ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | member k inspect
+docker_pid() {
+docker inspect --type container --format "{{.State.Pid}}" "$1"
 }
-of_docker() {
-docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system | member docker inspect
+crio_etcd_ids() {
+cri ps "$@" --quiet --label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system | only_of_member cri inspect
 }
-FR_CRIO=CRI-O FR_DOCKER=Docker FR_PREFIX=fleetrecover-pod- FR_THEIRS='labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
+docker_etcd_ids() {
+docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system | only_of_member docker inspect
+}
+FR_PREFIX=fleetrecover-pod- FR_THEIRS='labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
 … pod-engine.sh
 FR_LINES=5 FR_REMOVED='the kubelet has removed an earlier container with its log'
 … pod-log.sh
-l="$a"/etcd.log
+log="$fenced_dir"/etcd.log
 if [ "$engine" != Docker ]; then
-  if [ -e "$l" ]; then tail -n 5 "$l"; else log_from_files; fi
-elif [ -e "$l" ]; then
+  if [ -e "$log" ]; then tail -n 5 "$log"; else log_from_files; fi
+elif [ -e "$log" ]; then
   docker logs --tail 5 --timestamps fleetrecover-pod-etcd 2>&1
 else
-  theirs | log_from_docker
+  kubelet_etcd_ids | log_from_docker
 fi
 
 === place
 start: at most 210.0 s, 8388608 bytes, exit codes 0
 shown: mv /etc/kubernetes/manifests.fleetrecover/etcd.yaml… /etc/kubernetes/manifests/etcd.yaml; systemctl start kubelet
 set -eu
-# the first 27 lines are those of fence
-t="$m"/etcd.yaml
-if [ "$f" != "$t" ]; then [ ! -e "$t" ] || exit 68; mv "$f" "$t"; sync; fi
+# the first 31 lines are those of fence
+target="$manifests"/etcd.yaml
+if [ "$manifest" != "$target" ]; then [ ! -e "$target" ] || exit 68; mv "$manifest" "$target"; sync; fi
 start_pod
 undo: move the manifest out of the kubelet's directory again
 
@@ -232,20 +253,20 @@ undo: move the manifest out of the kubelet's directory again
 put-container-back: at most 210.0 s, 8388608 bytes, exit codes 0
 shown: mv /etc/kubernetes/manifests.fleetrecover/etcd.yaml… /etc/kubernetes/manifests/etcd.yaml; systemctl stop kubelet
 set -eu
-# the first 26 lines are those of fence
-if kubelet; then systemctl stop kubelet; fi
-find_it 1f
-t="$m"/etcd.yaml
-if [ "$f" != "$t" ]; then [ ! -e "$t" ] || exit 68; mv "$f" "$t"; sync; fi
-pods | while read -r _ pid; do end "$pid"; done
+# the first 30 lines are those of fence
+if kubelet_runs; then systemctl stop kubelet; fi
+find_manifest 1f
+target="$manifests"/etcd.yaml
+if [ "$manifest" != "$target" ]; then [ ! -e "$target" ] || exit 68; mv "$manifest" "$target"; sync; fi
+kubelet_etcd_pids | while read -r _ pid; do stop_process "$pid"; done
 undo: move the manifest out of the kubelet's directory again
 
 === quiet
-d=$(stat -L -c %d:%i /d 2>/dev/null) || d=none
-for p in $(grep -lx etcd /proc/[0-9]*/comm 2>/dev/null); do
-p=${p%/comm}
-s=$(tr "\000" "\n" <"$p/cmdline" 2>/dev/null | sed -n "s/^--*data-dir=//p" | tail -n 1)
-if [ -d "$p" ] && [ "$(stat -L -c %d:%i "$p/root/$s" 2>/dev/null)" = "$d" ]; then
+data_id=$(stat -L -c %d:%i /d 2>/dev/null) || data_id=none
+for process in $(grep -lx etcd /proc/[0-9]*/comm 2>/dev/null); do
+process=${process%/comm}
+data_flag=$(tr "\000" "\n" <"$process/cmdline" 2>/dev/null | sed -n "s/^--*data-dir=//p" | tail -n 1)
+if [ -d "$process" ] && [ "$(stat -L -c %d:%i "$process/root/$data_flag" 2>/dev/null)" = "$data_id" ]; then
 exit 71
 fi
 done
@@ -253,20 +274,23 @@ done
 === record
 record-containers: at most 90.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 26 lines are those of fence
+# the first 30 lines are those of fence
 [ ! -s /d.keep/r1/containers.json ] || exit 0
-comma=; running=$(pods)
-state() { if [ -n "$running" ]; then echo running; elif kubelet; then echo restarting; else echo exited; fi; }
+comma=; running=$(kubelet_etcd_pids)
+pod_state() {
+  if [ -n "$running" ]; then echo running; elif kubelet_runs; then echo restarting; else echo exited; fi
+}
 {
   printf "["
-  for f in "$m"/* "$a"/*; do
-    [ -f "$f" ] || continue
-    i=$(of "$f")
-    case $i in
+  for manifest in "$manifests"/* "$fenced_dir"/*; do
+    [ -f "$manifest" ] || continue
+    id=$(manifest_id "$manifest")
+    case $id in
       1f|2e)
-        n=$(printf %s "${f##*/}" | tr -cd "A-Za-z0-9._-")
-        if [ "${f%/*}" = "$m" ]; then s=$(state); r=always; else s=exited; r=no; fi
-        printf '%s{"Id":"%s","Name":"/%s","State":{"Status":"%s"},"HostConfig":{"RestartPolicy":{"Name":"%s"}},"Manifest":"%s"}' "$comma" "$i" "${n%.yaml}" "$s" "$r" "$(base64 "$f" | tr -d '\n')"
+        file=$(printf %s "${manifest##*/}" | tr -cd "A-Za-z0-9._-")
+        state=exited policy=no text=$(base64 "$manifest" | tr -d '\n')
+        if [ "${manifest%/*}" = "$manifests" ]; then state=$(pod_state); policy=always; fi
+        printf '%s{"Id":"%s","Name":"/%s","State":{"Status":"%s"},"HostConfig":{"RestartPolicy":{"Name":"%s"}},"Manifest":"%s"}' "$comma" "$id" "${file%.yaml}" "$state" "$policy" "$text"
         comma=, ;;
     esac
   done
@@ -281,12 +305,14 @@ undo: nothing to undo
 remove-container: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: kill ITS-PROCESS; remove the container etcd-quarantine-r1
 set -eu
-# the first 26 lines are those of fence
-for f in "$m"/etcd-quarantine-r1.yaml "$a"/etcd-quarantine-r1.yaml; do
-  [ -e "$f" ] || continue
-  grep -qF 'fleetrecover.run: r1' "$f" || exit 68
-  if [ "${f%/*}" = "$m" ]; then mkdir -p "$a"; mv "$f" "$a/removed"; end_pods; rm -f "$a/removed"; else
-    drop etcd-quarantine-r1; rm -f "$f" "$a"/etcd-quarantine-r1.log
+# the first 30 lines are those of fence
+for manifest in "$manifests"/etcd-quarantine-r1.yaml "$fenced_dir"/etcd-quarantine-r1.yaml; do
+  [ -e "$manifest" ] || continue
+  grep -qF 'fleetrecover.run: r1' "$manifest" || exit 68
+  if [ "${manifest%/*}" = "$manifests" ]; then
+    mkdir -p "$fenced_dir"; mv "$manifest" "$fenced_dir/removed"; stop_kubelet_etcd; rm -f "$fenced_dir/removed"
+  else
+    remove_temporary etcd-quarantine-r1; rm -f "$manifest" "$fenced_dir"/etcd-quarantine-r1.log
   fi
 done
 undo: the run created this container and can create it again
@@ -294,19 +320,19 @@ undo: the run created this container and can create it again
 === remove_kept
 remove-kept-container: at most 90.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 26 lines are those of fence
-find_it 1f 2>/dev/null || exit 0
-[ "$f" = "$a"/etcd.fleetrecover-r1.yaml ] || exit 71
-rm -f "$f"
+# the first 30 lines are those of fence
+find_manifest 1f 2>/dev/null || exit 0
+[ "$manifest" = "$fenced_dir"/etcd.fleetrecover-r1.yaml ] || exit 71
+rm -f "$manifest"
 undo: cannot be undone
 
 === remove_trials
 trial-remove: at most 300.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 26 lines are those of fence
-for f in "$a"/*.yaml; do
-  if [ -e "$f" ] && grep -qF 'fleetrecover.run: trial-' "$f"; then
-    n=${f##*/}; n=${n%.yaml}; drop "$n"; rm -f "$f" "$a/$n.log"
+# the first 30 lines are those of fence
+for manifest in "$fenced_dir"/*.yaml; do
+  if [ -e "$manifest" ] && grep -qF 'fleetrecover.run: trial-' "$manifest"; then
+    file=${manifest##*/}; file=${file%.yaml}; remove_temporary "$file"; rm -f "$manifest" "$fenced_dir/$file.log"
   fi
 done
 rm -rf -- /d.keep/trial-*
@@ -315,13 +341,13 @@ undo: only temporary copies are removed
 === restart
 restart: at most 120.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 26 lines are those of fence
-if [ -e "$m"/etcd.yaml ]; then
-  pods | while read -r _ pid; do end "$pid"; done
+# the first 30 lines are those of fence
+if [ -e "$manifests"/etcd.yaml ]; then
+  kubelet_etcd_pids | while read -r _ pid; do stop_process "$pid"; done
   start_pod
 else
-  end_ours etcd
-  start_ours etcd
+  stop_container etcd
+  start_temporary etcd
 fi
 undo: -
 
@@ -329,28 +355,30 @@ undo: -
 run q: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: ctr run …
 set -eu
-# the first 26 lines are those of fence
+# the first 30 lines are those of fence
 if [ "$engine" = Docker ]; then puller=docker; else puller=crictl; fi
-has etcd:1 || { echo 'the image etcd:1 is not on this node any more:' "$puller" 'pull etcd:1' >&2; exit 1; }
-mkdir -p "$a"
-l="$a"/q.log
-: >"$l"
+has_image etcd:1 || { echo 'the image etcd:1 is not on this node any more:' "$puller" 'pull etcd:1' >&2; exit 1; }
+mkdir -p "$fenced_dir"
+log="$fenced_dir"/q.log
+: >"$log"
 { printf '«kind: Pod
-»'; } >"$a/new"
-mv "$a/new" "$a"/q.yaml
+»'; } >"$fenced_dir/new"
+mv "$fenced_dir/new" "$fenced_dir"/q.yaml
 printf '%s\n' 'A=it'"'"'s $HOME; a b' | if [ "$engine" = Docker ]; then
   docker run --security-opt label=disable  >/dev/null
 elif [ "$engine" = CRI-O ]; then
-  podman run --pull never --security-opt label=disable --log-driver k8s-file --log-opt "path=$l" --name=q etcd:1 >/dev/null
+  podman run --pull never --security-opt label=disable --log-driver k8s-file --log-opt "path=$log" --name=q etcd:1 >/dev/null
 else
-  c run --detach --log-uri "file://$l" etcd:1 q etcd >/dev/null
-fi || { code=$?; drop q; rm -f "$a"/q.yaml "$l"; exit "$code"; }
+  ctr_k8s run --detach --log-uri "file://$log" etcd:1 q etcd >/dev/null
+fi || { code=$?; remove_temporary q
+  rm -f "$fenced_dir"/q.yaml "$log"; exit "$code"; }
 undo: the container is removed
 
 === save_image
 image-save: at most 3600.0 s, 17179869184 bytes, exit codes 0
 shown: ctr -n k8s.io images export - etcd:1   (or podman save, docker save)
-settings=$(grep -hsv "^ *#" /var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet || true); case $(echo "$settings" | sed -n "s/.*container-*[Rr]untime-*[Ee]ndpoint[=: ]*\([^ ]*\).*/\1/p" | tail -n 1) in *crio.sock*) engine=CRI-O ;; *docker*) engine=Docker ;; *containerd*) engine=containerd ;; *) case $settings in *--container-runtime=remote*) engine=containerd ;; *--container-runtime=docker* | *--network-plugin=*) engine=Docker ;; *) case $(command kubelet --version 2>/dev/null) in *" v1.1"[0-9].* | *" v1.2"[0-3].*) engine=Docker ;; *) engine=containerd ;; esac ;; esac; if { ! command -v ctr && command -v crio; } >/dev/null; then engine=CRI-O; fi ;; esac
+FR_SETTINGS='/var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet' FR_CRIO=CRI-O FR_DOCKER=Docker
+… pod-detect.sh
 case $engine in
   Docker) docker save etcd:1 ;;
   CRI-O) podman save etcd:1 ;;
@@ -358,27 +386,28 @@ case $engine in
 esac
 
 === run_once
-if settings=$(grep -hsv "^ *#" /var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet || true); case $(echo "$settings" | sed -n "s/.*container-*[Rr]untime-*[Ee]ndpoint[=: ]*\([^ ]*\).*/\1/p" | tail -n 1) in *crio.sock*) engine=CRI-O ;; *docker*) engine=Docker ;; *containerd*) engine=containerd ;; *) case $settings in *--container-runtime=remote*) engine=containerd ;; *--container-runtime=docker* | *--network-plugin=*) engine=Docker ;; *) case $(command kubelet --version 2>/dev/null) in *" v1.1"[0-9].* | *" v1.2"[0-3].*) engine=Docker ;; *) engine=containerd ;; esac ;; esac; if { ! command -v ctr && command -v crio; } >/dev/null; then engine=CRI-O; fi ;; esac; [ "$engine" = CRI-O ]; then podman run --replace --pull=never --name fleetrecover-restore --rm --network=none --security-opt=label=disable --user=0:0 -e ETCDCTL_API=3 -v /a:/b --entrypoint etcdutl etcd:1 'it'"'"'s $HOME; a b'; elif [ "$engine" = Docker ]; then docker rm --force fleetrecover-restore >/dev/null 2>&1 || true; docker run --name fleetrecover-restore --rm --network=none --security-opt=label=disable --user=0:0 -e ETCDCTL_API=3 -v /a:/b --entrypoint etcdutl etcd:1 'it'"'"'s $HOME; a b'; else { ctr --namespace k8s.io tasks delete --force fleetrecover-restore; ctr --namespace k8s.io containers delete fleetrecover-restore; } >/dev/null 2>&1 || true; ctr --namespace k8s.io run --rm --env ETCDCTL_API=3 --mount type=bind,src=/a,dst=/b,options=rbind:rw etcd:1 fleetrecover-restore etcdutl 'it'"'"'s $HOME; a b' </dev/null; fi
+if FR_SETTINGS='/var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet' FR_CRIO=CRI-O FR_DOCKER=Docker
+… pod-detect.sh; [ "$engine" = CRI-O ]; then podman run --replace --pull=never --name fleetrecover-restore --rm --network=none --security-opt=label=disable --user=0:0 -e ETCDCTL_API=3 -v /a:/b --entrypoint etcdutl etcd:1 'it'"'"'s $HOME; a b'; elif [ "$engine" = Docker ]; then docker rm --force fleetrecover-restore >/dev/null 2>&1 || true; docker run --name fleetrecover-restore --rm --network=none --security-opt=label=disable --user=0:0 -e ETCDCTL_API=3 -v /a:/b --entrypoint etcdutl etcd:1 'it'"'"'s $HOME; a b'; else { ctr --namespace k8s.io tasks delete --force fleetrecover-restore; ctr --namespace k8s.io containers delete fleetrecover-restore; } >/dev/null 2>&1 || true; ctr --namespace k8s.io run --rm --env ETCDCTL_API=3 --mount type=bind,src=/a,dst=/b,options=rbind:rw etcd:1 fleetrecover-restore etcdutl 'it'"'"'s $HOME; a b' </dev/null; fi
 
 === placed
 neighbours: at most 20.0 s, 8388608 bytes, exit codes 0
-m=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || m=
-m=${m:-/etc/kubernetes/manifests}
-m=${m%/}
-a=$m.fleetrecover
-if systemctl is-active --quiet kubelet 2>/dev/null; then [ ! -f "$m"/kube-apiserver.yaml ] || echo kube-apiserver; [ ! -f "$m"/'it'"'"'s $HOME; a b.yaml' ] || echo 'it'"'"'s $HOME; a b'; :; fi
+manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || manifests=
+manifests=${manifests:-/etc/kubernetes/manifests}
+manifests=${manifests%/}
+fenced_dir=$manifests.fleetrecover
+if systemctl is-active --quiet kubelet 2>/dev/null; then [ ! -f "$manifests"/kube-apiserver.yaml ] || echo kube-apiserver; [ ! -f "$manifests"/'it'"'"'s $HOME; a b.yaml' ] || echo 'it'"'"'s $HOME; a b'; :; fi
 
 === note_dependents
 stop-neighbours: at most 60.0 s, 8388608 bytes, exit codes 0
 shown: record which of these static pods run; they are restarted later
 set -eu
 umask 077
-m=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || m=
-m=${m:-/etc/kubernetes/manifests}
-m=${m%/}
-a=$m.fleetrecover
+manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || manifests=
+manifests=${manifests:-/etc/kubernetes/manifests}
+manifests=${manifests%/}
+fenced_dir=$manifests.fleetrecover
 umask 077
-if systemctl is-active --quiet kubelet 2>/dev/null; then [ ! -f "$m"/kube-apiserver.yaml ] || echo kube-apiserver; [ ! -f "$m"/'it'"'"'s $HOME; a b.yaml' ] || echo 'it'"'"'s $HOME; a b'; :; fi >>/d.keep/r1/stopped
+if systemctl is-active --quiet kubelet 2>/dev/null; then [ ! -f "$manifests"/kube-apiserver.yaml ] || echo kube-apiserver; [ ! -f "$manifests"/'it'"'"'s $HOME; a b.yaml' ] || echo 'it'"'"'s $HOME; a b'; :; fi >>/d.keep/r1/stopped
 sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 undo: -
 
@@ -386,72 +415,57 @@ undo: -
 start-neighbours: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: kill THEIR-PROCESSES   (of kube-apiserver, it's $HOME; a b); systemctl restart kubelet
 set -eu
-# the first 26 lines are those of fence
-static() { case $(label uid "$("$@")") in *-*) return 1 ;; esac; }
-for name in kube-apiserver 'it'"'"'s $HOME; a b'; do
-  if [ "$engine" = Docker ]; then
-    for id in $(docker ps --quiet --filter "label=io.kubernetes.container.name=$name"); do
-      if static docker inspect "$id"; then pid=$(docker inspect --type container --format "{{.State.Pid}}" "$id"); [ "$pid" = 0 ] || end "$pid" & fi
-    done
-  elif [ "$engine" = CRI-O ]; then
-    for id in $(k ps --quiet --label "io.kubernetes.container.name=$name"); do
-      if static k inspect "$id"; then pid=$(k inspect --output go-template --template "{{.info.pid}}" "$id"); [ "$pid" = 0 ] || end "$pid" & fi
-    done
-  else
-    for id in $(c containers ls -q "labels.\"io.kubernetes.container.name\"==$name"); do
-      if static c containers info "$id"; then end_ours "$id" & fi
-    done
-  fi
-done
-wait
-if kubelet; then systemctl restart kubelet; fi
+# the first 30 lines are those of fence
+set -- kube-apiserver 'it'"'"'s $HOME; a b'
+… pod-restart-dependents.sh
 undo: -
 
 === start
 start: at most 210.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 26 lines are those of fence
-if [ -e "$m"/etcd.yaml ]; then start_pod; exit 0; fi
-if ours | cut -d' ' -f1 | grep -qxF etcd; then exit 0; fi
-start_ours etcd
+# the first 30 lines are those of fence
+if [ -e "$manifests"/etcd.yaml ]; then start_pod; exit 0; fi
+if running_containers | cut -d' ' -f1 | grep -qxF etcd; then exit 0; fi
+start_temporary etcd
 undo: -
 
 === stop
 stop: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: kill ITS-PROCESS   (of the container etcd)
 set -eu
-# the first 26 lines are those of fence
-[ ! -e "$m"/etcd.yaml ]
-end_ours etcd
+# the first 30 lines are those of fence
+[ ! -e "$manifests"/etcd.yaml ]
+stop_container etcd
 undo: -
 
 === version
 cli-version: at most 20.0 s, 8388608 bytes, exit codes 0
-for own in rke2 k3s; do
-  if [ -d "/var/lib/rancher/$own/server/db/etcd" ]; then echo "$own has its own etcd here" >&2; exit 1; fi
+for distribution in rke2 k3s; do
+  if [ -d "/var/lib/rancher/$distribution/server/db/etcd" ]; then echo "$distribution has its own etcd here" >&2; exit 1; fi
 done
-settings=$(grep -hsv "^ *#" /var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet || true); case $(echo "$settings" | sed -n "s/.*container-*[Rr]untime-*[Ee]ndpoint[=: ]*\([^ ]*\).*/\1/p" | tail -n 1) in *crio.sock*) engine=CRI-O ;; *docker*) engine=Docker ;; *containerd*) engine=containerd ;; *) case $settings in *--container-runtime=remote*) engine=containerd ;; *--container-runtime=docker* | *--network-plugin=*) engine=Docker ;; *) case $(command kubelet --version 2>/dev/null) in *" v1.1"[0-9].* | *" v1.2"[0-3].*) engine=Docker ;; *) engine=containerd ;; esac ;; esac; if { ! command -v ctr && command -v crio; } >/dev/null; then engine=CRI-O; fi ;; esac
+FR_SETTINGS='/var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet' FR_CRIO=CRI-O FR_DOCKER=Docker
+… pod-detect.sh
 if [ "$engine" = Docker ]; then
-  v=$(docker version --format '{{.Server.Version}}') || exit 1
-  echo "Docker $v"
+  version=$(docker version --format '{{.Server.Version}}') || exit 1
+  echo "Docker $version"
 elif [ "$engine" = CRI-O ]; then
-  v=$(crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s version) || exit 1
-  echo "CRI-O $(echo "$v" | sed -n 's/^RuntimeVersion: *//p')$(command -v podman >/dev/null || echo ' without podman')"
+  version=$(crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s version) || exit 1
+  echo "CRI-O $(echo "$version" | sed -n 's/^RuntimeVersion: *//p')$(command -v podman >/dev/null || echo ' without podman')"
 else
-  v=$(ctr version) || exit 1
-  echo "containerd $(echo "$v" | sed -n '/^Server/,$s/^ *Version: *//p')"
+  version=$(ctr version) || exit 1
+  echo "containerd $(echo "$version" | sed -n '/^Server/,$s/^ *Version: *//p')"
 fi
 
 === write_manifest
 run etcd: at most 210.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 26 lines are those of fence
-mkdir -p "$a"
-t="$m"/etcd.yaml
-[ ! -e "$t" ] || exit 68
+# the first 30 lines are those of fence
+mkdir -p "$fenced_dir"
+target="$manifests"/etcd.yaml
+[ ! -e "$target" ] || exit 68
 { printf '«kind: Pod
-»'; } >"$a/new"
-mv "$a/new" "$t"
+»'; } >"$fenced_dir/new"
+mv "$fenced_dir/new" "$target"
 sync
 start_pod
 undo: the manifest is removed

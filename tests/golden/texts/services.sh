@@ -3,17 +3,17 @@ restart-policy: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: systemctl enable etcd
 set -eu
 umask 077
-r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit_dir=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
 … service-library.sh
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
-i=$(named etcd); u=${i%%+*}
-if [ "$i" != "$u" ]; then echo always >"$r/$i/policy"; fi
-lend "$i"
-if [ "$(said "$u" UnitFileState)" = disabled ]; then systemctl enable -- "$u" 2>/dev/null; fi
+instance=$(instance_named etcd); unit=${instance%%+*}
+if [ "$instance" != "$unit" ]; then echo always >"$records/$instance/policy"; fi
+assign_unit "$instance"
+if [ "$(unit_property "$unit" UnitFileState)" = disabled ]; then systemctl enable -- "$unit" 2>/dev/null; fi
 undo: -
 
 === autostart not
@@ -21,17 +21,17 @@ restart-policy: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: systemctl disable etcd
 set -eu
 umask 077
-r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit_dir=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
 … service-library.sh
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
-i=$(named etcd); u=${i%%+*}
-if [ "$i" != "$u" ]; then echo no >"$r/$i/policy"; fi
-lend "$i"
-if [ "$(said "$u" UnitFileState)" = enabled ]; then systemctl disable -- "$u" 2>/dev/null; fi
+instance=$(instance_named etcd); unit=${instance%%+*}
+if [ "$instance" != "$unit" ]; then echo no >"$records/$instance/policy"; fi
+assign_unit "$instance"
+if [ "$(unit_property "$unit" UnitFileState)" = enabled ]; then systemctl disable -- "$unit" 2>/dev/null; fi
 undo: -
 
 === by_name start
@@ -39,17 +39,20 @@ start: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: systemctl start etcd
 set -eu
 umask 077
-r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit_dir=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
 … service-library.sh
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
-i=$(named etcd)
-[ -n "$i" ] || { echo "there is no service etcd" >&2; exit 1; }
-u=${i%%+*}
-runs "$i" || { [ "$(now "$u")" = "$i" ] || lend "$i"; begin "$u"; }
+instance=$(instance_named etcd)
+[ -n "$instance" ] || { echo "there is no service etcd" >&2; exit 1; }
+unit=${instance%%+*}
+if ! is_running "$instance"; then
+  [ "$(current_instance "$unit")" = "$instance" ] || assign_unit "$instance"
+  start_unit "$unit"
+fi
 undo: -
 
 === by_name stop
@@ -57,17 +60,17 @@ stop: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: systemctl stop etcd
 set -eu
 umask 077
-r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit_dir=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
 … service-library.sh
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
-i=$(named etcd)
-[ -n "$i" ] || { echo "there is no service etcd" >&2; exit 1; }
-u=${i%%+*}
-if [ "$(now "$u")" = "$i" ] || runs "$i"; then halt "$u"; fi
+instance=$(instance_named etcd)
+[ -n "$instance" ] || { echo "there is no service etcd" >&2; exit 1; }
+unit=${instance%%+*}
+if [ "$(current_instance "$unit")" = "$instance" ] || is_running "$instance"; then stop_unit "$unit"; fi
 undo: -
 
 === by_name restart
@@ -75,18 +78,18 @@ restart: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: systemctl restart etcd
 set -eu
 umask 077
-r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit_dir=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
 … service-library.sh
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
-i=$(named etcd)
-[ -n "$i" ] || { echo "there is no service etcd" >&2; exit 1; }
-u=${i%%+*}
-halt "$u"
-begin "$u"
+instance=$(instance_named etcd)
+[ -n "$instance" ] || { echo "there is no service etcd" >&2; exit 1; }
+unit=${instance%%+*}
+stop_unit "$unit"
+start_unit "$unit"
 undo: -
 
 === fence
@@ -94,16 +97,18 @@ fence: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: write /etc/systemd/system/etcd.service.d/60-fleetrecover-held.conf: AssertPathExists=…; systemctl daemon-reload; systemctl stop etcd.service
 set -eu
 umask 077
-r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit_dir=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
 … service-library.sh
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
-i=etcd.service+1f u=etcd.service
-call "$i" etcd.kept
-case $(now "$u") in "$i"|"") hold "$u"; take_back "$u"; reload; halt "$u" ;; esac
+instance=etcd.service+1f unit=etcd.service
+rename_instance "$instance" etcd.kept
+case $(current_instance "$unit") in
+  "$instance"|"") block_unit "$unit"; remove_override "$unit"; reload_systemd; stop_unit "$unit" ;;
+esac
 undo: rm /etc/systemd/system/etcd.service.d/60-fleetrecover-held.conf; systemctl daemon-reload; systemctl start etcd.service, where it ran
 
 === launch
@@ -111,24 +116,24 @@ run etcd-q: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: etcd …
 set -eu
 umask 077
-r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit_dir=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
 … service-library.sh
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
-[ -z "$(named etcd-q)" ] || exit 68
-i=etcd-q.service+$(od -An -N4 -tx1 /dev/urandom | tr -d ' ')
-mkdir -p "$r/$i"
+[ -z "$(instance_named etcd-q)" ] || exit 68
+instance=etcd-q.service+$(od -An -N4 -tx1 /dev/urandom | tr -d ' ')
+mkdir -p "$records/$instance"
 printf %s 'etcd
-@ID@' | sed "s|@ID@|$i|g" >"$r/$i/argv"
-date -u +%Y-%m-%dT%H:%M:%S.%NZ >"$r/$i/created"
+@ID@' | sed "s|@ID@|$instance|g" >"$records/$instance/argv"
+date -u +%Y-%m-%dT%H:%M:%S.%NZ >"$records/$instance/created"
 sync -f /var/lib/fleetrecover/services 2>/dev/null || { dirname /var/lib/fleetrecover/services; find -H /var/lib/fleetrecover/services -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
-: >"$r/$i/alone"
-mkdir -p "$v"
-lend "$i"
-begin "${i%%+*}"
+: >"$records/$instance/alone"
+mkdir -p "$runtime_unit_dir"
+assign_unit "$instance"
+start_unit "${instance%%+*}"
 undo: stop the service and remove its files
 
 === launch one that stays
@@ -136,82 +141,86 @@ run etcd: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: etcd …
 set -eu
 umask 077
-r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit_dir=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
 … service-library.sh
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
-[ -z "$(named etcd)" ] || exit 68
-i=etcd.service+$(od -An -N4 -tx1 /dev/urandom | tr -d ' ')
-mkdir -p "$r/$i"
-date -u +%Y-%m-%dT%H:%M:%S.%NZ >"$r/$i/created"
+[ -z "$(instance_named etcd)" ] || exit 68
+instance=etcd.service+$(od -An -N4 -tx1 /dev/urandom | tr -d ' ')
+mkdir -p "$records/$instance"
+date -u +%Y-%m-%dT%H:%M:%S.%NZ >"$records/$instance/created"
 sync -f /var/lib/fleetrecover/services 2>/dev/null || { dirname /var/lib/fleetrecover/services; find -H /var/lib/fleetrecover/services -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
-if ! there etcd.service; then
-  mkdir -p "$r"/etcd.service; echo "$i" >"$r"/etcd.service/made
+if ! is_loaded etcd.service; then
+  mkdir -p "$records"/etcd.service; echo "$instance" >"$records"/etcd.service/made
   (umask 022; printf %s '[Service]
-' >"$s"/etcd.service)
+' >"$unit_dir"/etcd.service)
 fi
-lend "$i"
-begin "${i%%+*}"
+assign_unit "$instance"
+start_unit "${instance%%+*}"
 undo: stop the service and remove its files
 
 === listing
 services: at most 40.0 s, 8388608 bytes, exit codes 0
-r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit_dir=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
 … service-library.sh
 … service-etcdctl.sh
 FR_PROPERTIES=Id,LoadState,ActiveState,SubState,UnitFileState,Type,MainPID,ExecStart,Environment,EnvironmentFiles,User,Group,WorkingDirectory,ExecMainStatus,Result,ExecMainStartTimestamp,ExecMainExitTimestamp,StateChangeTimestamp
 … service-describe.sh
 distributions() {
-for o in k3s rke2; do if [ -d "/var/lib/rancher/$o/server/db/etcd" ]; then echo "$o"; fi; done
+for distribution in k3s rke2; do
+  if [ -d "/var/lib/rancher/$distribution/server/db/etcd" ]; then echo "$distribution"; fi
+done
 }
 wanted=etcd
 … service-listing.sh
 
 === logs
 service-logs: at most 20.0 s, 8388608 bytes, exit codes 0
-r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit_dir=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
 … service-library.sh
 
-i=$(named etcd)
-[ -n "$i" ] || exit 0
-unit=${i%%+*}
+instance=$(instance_named etcd)
+[ -n "$instance" ] || exit 0
+unit=${instance%%+*}
 FR_LINES=5 FR_NEXT_LOG='--- next log ---'
 … journal.sh
 
-[ "$i" = "$unit" ] && inner "$unit" && [ "$own" = rke2 ] || exit 0
+[ "$instance" = "$unit" ] && is_distribution "$unit" && [ "$distribution" = rke2 ] || exit 0
 echo "$FR_NEXT_LOG"
-m=/etc/kubernetes/manifests
-pod_names() { sed -n "s/^  name: *[^a-z0-9]*\([a-z0-9.-]*\).*/\1/p" "$@" 2>/dev/null || true; }; label() { echo "$2" | sed -n "s/.*io.kubernetes.pod.$1\": *\"\([^\"]*\).*/\1/p" | head -n 1; }; member() { others=; if pod_names "$m"/* "$m.fleetrecover"/* | grep -qx etcd; then others=$(pod_names "$m"/*); fi; while read -r one; do said=$("$@" "$one" 2>/dev/null) || said=; case $(label uid "$said") in *-*) continue ;; esac; pod=$(label name "$said"); for other in $others; do case $pod in "$other"-*) [ "$other" = etcd ] || continue 2 ;; esac; done; echo "$one"; done; }
+manifests=/etc/kubernetes/manifests
+… pod-member.sh
 FR_LINES=5 FR_REMOVED='the kubelet has removed an earlier container with its log'
 … pod-log.sh
 log_from_files
 
 === neighbours
 neighbours: at most 40.0 s, 8388608 bytes, exit codes 0
-r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit_dir=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
 … service-library.sh
 
-for n in kube-apiserver x; do
-  u=$n.service
-  there "$u" || continue
-  case $(said "$u" ActiveState) in active|reloading) w=running ;; activating) w=restarting ;; *) w=exited ;; esac
-  at=$(said "$u" ExecMainStartTimestampMonotonic)
-  printf '%s %s %s %s %s 0\n' "$n" "$u" "$w" "$(policy "$u")" "${at:-0}"
+for service in kube-apiserver x; do
+  unit=$service.service
+  is_loaded "$unit" || continue
+  case $(unit_property "$unit" ActiveState) in
+    active|reloading) state=running ;; activating) state=restarting ;; *) state=exited ;;
+  esac
+  started=$(unit_property "$unit" ExecMainStartTimestampMonotonic)
+  printf '%s %s %s %s %s 0\n' "$service" "$unit" "$state" "$(restart_policy "$unit")" "${started:-0}"
 done
 true
 
 === quiet
 data=$(readlink -f /d 2>/dev/null) || data=/d
-like=$(printf '%s' "$data" | sed 's/[][*?\\]/\\&/g')
-if find /proc/[0-9]*/fd -maxdepth 1 -lname "$like/*" 2>/dev/null | grep -q .; then
+pattern=$(printf '%s' "$data" | sed 's/[][*?\\]/\\&/g')
+if find /proc/[0-9]*/fd -maxdepth 1 -lname "$pattern/*" 2>/dev/null | grep -q .; then
 exit 71
 fi
 data=$(readlink -f /fast/wal 2>/dev/null) || data=/fast/wal
-like=$(printf '%s' "$data" | sed 's/[][*?\\]/\\&/g')
-if find /proc/[0-9]*/fd -maxdepth 1 -lname "$like/*" 2>/dev/null | grep -q .; then
+pattern=$(printf '%s' "$data" | sed 's/[][*?\\]/\\&/g')
+if find /proc/[0-9]*/fd -maxdepth 1 -lname "$pattern/*" 2>/dev/null | grep -q .; then
 exit 71
 fi
 
@@ -220,7 +229,7 @@ record-containers: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: write down what etcd.service, etcd.service+1f was to /d.keep/r1/containers.json
 set -eu
 umask 077
-r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit_dir=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
 … service-library.sh
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
@@ -228,14 +237,12 @@ sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type 
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
 [ ! -s /d.keep/r1/containers.json ] || exit 0
-home=/d
+data_dir=/d
 … service-etcdctl.sh
 FR_PROPERTIES=Id,LoadState,ActiveState,SubState,UnitFileState,Type,MainPID,ExecStart,Environment,EnvironmentFiles,User,Group,WorkingDirectory,ExecMainStatus,Result,ExecMainStartTimestamp,ExecMainExitTimestamp,StateChangeTimestamp
 … service-describe.sh
-about() { (set +e; if [ -f "$r/$1/definition" ]; then printf definition=; packed <"$r/$1/definition"; else describe "$1"; fi) | packed | tr -d '\n'; }
-{ c=; printf '['; for i in etcd.service etcd.service+1f; do
-  printf '%s{"Id":"%s","Name":"/%s","State":{"Status":"%s"},"HostConfig":{"RestartPolicy":{"Name":"%s"}},"Config":{"Hostname":"%s"},"Service":"%s"}' "$c" "$i" "$(name "$i")" "$(status "$i")" "$(policy "$i")" "$(uname -n)" "$(about "$i")"; c=,
-done; echo ']'; } >/d.keep/r1/containers.json.new
+… service-record.sh
+print_instances etcd.service etcd.service+1f >/d.keep/r1/containers.json.new
 if [ -e /d/member ]; then rm -f /d.keep/r1/no-data; else : >/d.keep/r1/no-data; fi
 mv /d.keep/r1/containers.json.new /d.keep/r1/containers.json
 sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
@@ -246,17 +253,17 @@ remove-container: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: systemctl stop etcd-q; remove what run r1 has written for it
 set -eu
 umask 077
-r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit_dir=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
 … service-library.sh
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
-i=$(named etcd-q)
-[ -n "$i" ] || exit 0
-[ "$(cat "$r/$i/run" 2>/dev/null)" = r1 ] || exit 68
-drop "$i"
+instance=$(instance_named etcd-q)
+[ -n "$instance" ] || exit 0
+[ "$(cat "$records/$instance/run" 2>/dev/null)" = r1 ] || exit 68
+remove_instance "$instance"
 undo: the run created this service and can create it again
 
 === remove_kept
@@ -264,32 +271,35 @@ remove-kept-container: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: forget etcd.kept: etcd.service+1f stays held
 set -eu
 umask 077
-r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit_dir=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
 … service-library.sh
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
-i=etcd.service+1f
-[ -e "$r/$i/name" ] && [ "$(cat "$r/$i/name")" = etcd.kept ] || exit 0
-! runs "$i" || exit 71
-case $i in *+*) drop "$i" ;; *) : >"$r/$i/gone"; rm -f "$r/$i/name" ;; esac
+instance=etcd.service+1f
+[ -e "$records/$instance/name" ] && [ "$(cat "$records/$instance/name")" = etcd.kept ] || exit 0
+! is_running "$instance" || exit 71
+case $instance in
+  *+*) remove_instance "$instance" ;;
+  *) : >"$records/$instance/gone"; rm -f "$records/$instance/name" ;;
+esac
 undo: -
 
 === remove_trials
 trial-remove: at most 300.0 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
-r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit_dir=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
 … service-library.sh
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
-for d in "$r"/*+*; do
-  case $(cat "$d/run" 2>/dev/null) in trial-*) drop "${d##*/}" ;; esac
+for record in "$records"/*+*; do
+  case $(cat "$record/run" 2>/dev/null) in trial-*) remove_instance "${record##*/}" ;; esac
 done
 rm -rf -- /d.keep/trial-*
 undo: only temporary copies are removed
@@ -299,21 +309,21 @@ give-name-back: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: note that etcd.service is etcd again, was etcd.kept
 set -eu
 umask 077
-r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit_dir=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
 … service-library.sh
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
-call etcd.service etcd
+rename_instance etcd.service etcd
 undo: it is etcd.kept again
 
 === start_neighbours
 start-neighbours: at most 90.0 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
-r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit_dir=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
 … service-library.sh
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
@@ -329,17 +339,17 @@ start: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: rm /etc/systemd/system/etcd.service.d/60-fleetrecover-held.conf; systemctl daemon-reload; systemctl start etcd.service
 set -eu
 umask 077
-r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit_dir=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
 … service-library.sh
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
-i=etcd.service+1f
-call "$i" etcd
-if [ "$(now "${i%%+*}")" != "$i" ]; then lend "$i"; fi
-runs "$i" || begin "${i%%+*}"
+instance=etcd.service+1f
+rename_instance "$instance" etcd
+if [ "$(current_instance "${instance%%+*}")" != "$instance" ]; then assign_unit "$instance"; fi
+is_running "$instance" || start_unit "${instance%%+*}"
 undo: stop and fence the service again
 
 === start_own held
@@ -347,34 +357,34 @@ put-container-back: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: rm /etc/systemd/system/etcd.service.d/60-fleetrecover-held.conf; systemctl daemon-reload
 set -eu
 umask 077
-r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit_dir=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
 … service-library.sh
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 }
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
-i=etcd.service+1f
-call "$i" etcd
-if [ "$(now "${i%%+*}")" != "$i" ]; then lend "$i"; fi
-if [ "$(policy "$i")" != no ]; then hold "${i%%+*}"; reload; fi
+instance=etcd.service+1f
+rename_instance "$instance" etcd
+if [ "$(current_instance "${instance%%+*}")" != "$instance" ]; then assign_unit "$instance"; fi
+if [ "$(restart_policy "$instance")" != no ]; then block_unit "${instance%%+*}"; reload_systemd; fi
 undo: stop and fence the service again
 
 === state
 service-state: at most 30.0 s, 8388608 bytes, exit codes 0
-r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit_dir=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
 … service-library.sh
 
-i=$(named etcd)
-[ -n "$i" ] || exit 0
-printf '%s\n%s\n%s\n' "$i" "$(status "$i")" "$(cat "$r/$i/run" 2>/dev/null)"
+instance=$(instance_named etcd)
+[ -n "$instance" ] || exit 0
+printf '%s\n%s\n%s\n' "$instance" "$(instance_status "$instance")" "$(cat "$records/$instance/run" 2>/dev/null)"
 
 === stop_neighbours
 stop-neighbours: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: systemctl stop kube-apiserver x, those that run
 set -eu
 umask 077
-r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit_dir=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
 … service-library.sh
 flush() {
 sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
@@ -382,19 +392,19 @@ sync -f "$1" 2>/dev/null || { dirname "$1"; find -H "$1" -xdev -type f -o -type 
 FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 … service-changes.sh
 touch /d.keep/r1/stopped
-for n in kube-apiserver x; do
-  case $(said "$n.service" ActiveState) in active|reloading|activating) ;; *) continue ;; esac
-  grep -qxF "$n" /d.keep/r1/stopped || { echo "$n" >>/d.keep/r1/stopped; sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done; }
-  systemctl stop -- "$n.service"
+for service in kube-apiserver x; do
+  case $(unit_property "$service.service" ActiveState) in active|reloading|activating) ;; *) continue ;; esac
+  grep -qxF "$service" /d.keep/r1/stopped || { echo "$service" >>/d.keep/r1/stopped; sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done; }
+  systemctl stop -- "$service.service"
 done
 undo: systemctl start kube-apiserver x
 
 === version
 systemd-version: at most 20.0 s, 8388608 bytes, exit codes 0
-r=/var/lib/fleetrecover/services s=/etc/systemd/system v=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
+records=/var/lib/fleetrecover/services unit_dir=/etc/systemd/system runtime_unit_dir=/run/systemd/system FR_HELD=60-fleetrecover-held.conf FR_LENT=70-fleetrecover.conf FR_MARK=FLEETRECOVER_INSTANCE
 … service-library.sh
 
 command -v systemctl >/dev/null 2>&1 || { echo 'systemctl: not found' >&2; exit 1; }
-v=$(systemctl show -p Version) || exit 1
-printf '%s\n' "$v" | sed 's/^Version=//'
+version=$(systemctl show -p Version) || exit 1
+printf '%s\n' "$version" | sed 's/^Version=//'
 
