@@ -34,6 +34,10 @@ _FILTER = (
 )
 
 
+# The start of process 1, which /proc gives in hundredths of a second after the kernel's.
+_BOOT_TIME = '$1 == "btime" { kernel = $2 } sub(/^1 .*[)] /, "") { printf "@%d %s\\n", kernel + $20 / 100, text }'
+
+
 def with_log_file(log: Command, path: str, lines: int) -> Probe[str]:
     """Read a log, and then the last lines of a file, if it exists."""
     # A container writes that directory, so a link there must not lead us to a file of the host.
@@ -42,8 +46,13 @@ def with_log_file(log: Command, path: str, lines: int) -> Probe[str]:
 
 
 def with_last_cleaned_run(log: Command) -> Probe[str]:
-    """Read a log, and add a record for the end of the last run that `clean` has removed."""
-    return _followed_by(log, f"[ ! -e {LAST_CLEANED_RUN} ] || stat -c '@%Y {RUN_ENDED}' {LAST_CLEANED_RUN}")
+    """Read a log, and add a record for the end of the last run that `clean` has removed.
+
+    A reboot deletes the file with that time. The run had ended before the boot, so the boot takes its place.
+    """
+    cleaned = f"stat -c '@%Y {RUN_ENDED}' {LAST_CLEANED_RUN}"
+    booted = f"awk -v text={quote(RUN_ENDED)} {quote(_BOOT_TIME)} /proc/stat /proc/1/stat"
+    return _followed_by(log, f"{{ {cleaned} || {booted} || :; }} 2>/dev/null")
 
 
 def _followed_by(log: Command, line: str) -> Probe[str]:

@@ -1,12 +1,14 @@
 """The recent symptoms in each of etcd's log formats, as they pass the node's filter."""
 
 import subprocess
+import time
 from datetime import UTC, datetime, timedelta, timezone
 
 import pytest
 
+from fleetrecover.commands.paths import LAST_CLEANED_RUN
 from fleetrecover.commands.shell import quote
-from fleetrecover.commands.symptoms import notable_lines
+from fleetrecover.commands.symptoms import notable_lines, with_last_cleaned_run
 from fleetrecover.etcd.output import NEXT_LOG
 from fleetrecover.etcd.symptoms import REMOVED, RUN_ENDED, FlushTimes, read_flush_times, read_symptoms
 from fleetrecover.model import Command
@@ -96,6 +98,13 @@ def test_removed_containers_count_only_if_the_remaining_one_was_stopped_while_it
 def test_only_the_stops_after_a_cleaned_run_count():
     lives = received(*(START, SERVES, SIGNAL) * 4, START)
     assert read(*lives, NEXT_LOG, *received(RUN_ENDED, age=190.5)).stops == 1
+
+
+def test_the_boot_takes_the_place_of_a_cleaned_runs_record():
+    script = with_last_cleaned_run(Command("log", "true")).command.script.replace(LAST_CLEANED_RUN, "/no/such/file")
+    printed = subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True).stdout
+    at, text = printed.splitlines()[-1].removeprefix("@").split(" ", 1)
+    assert text == RUN_ENDED and 0 < int(at) <= time.time()
 
 
 def test_a_warning_before_the_first_start_shows_no_stop():
