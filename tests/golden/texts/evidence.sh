@@ -55,7 +55,7 @@ docker logs --tail 15 --timestamps etcd 2>&1
 
 ) || exit
 printf '\n%s\n' '--- next log ---'
-[ ! -e /run/fleetrecover-cleaned ] || stat -c '@%Y a run of fleetrecover has ended' /run/fleetrecover-cleaned
+{ stat -c '@%Y a run of fleetrecover has ended' /run/fleetrecover-cleaned || awk -v text='a run of fleetrecover has ended' '$1 == "btime" { kernel = $2 } sub(/^1 .*[)] /, "") { printf "@%d %s\n", kernel + $20 / 100, text }' /proc/stat /proc/1/stat || :; } 2>/dev/null
 
 === flush_times
 flush-times: at most 20.0 s, 8388608 bytes, exit codes 0
