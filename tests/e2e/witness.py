@@ -35,6 +35,8 @@ WRITES_A_SECOND = 10
 """Through all members together."""
 PATIENCE = 120.0
 """Seconds for what must happen. Only a failing test waits that long."""
+LOGIN_PATIENCE = 15.0
+"""Each login costs etcd a bcrypt hash. Clients that give up early and log in again keep a busy cluster from ever catching up."""
 
 
 class Unavailable(Exception):
@@ -51,12 +53,14 @@ class Gateway:
         port = client.ports.get(host, 2379)
         self._http = http.client.HTTPSConnection(client.members[host], port, timeout=timeout, context=context)
         self._api, self._password, self._login = client.api, password, {}
+        self._timeout = timeout
 
     def ask(self, path: str, **body) -> dict:
         if self._password and not self._login:
-            token = self._post("auth/authenticate", {"name": "root", "password": self._password})["token"]
+            login = {"name": "root", "password": self._password}
+            token = self._post("auth/authenticate", login, max(self._timeout, LOGIN_PATIENCE))["token"]
             self._login = {"Authorization": token}
-        return self._post(path, body)
+        return self._post(path, body, self._timeout)
 
     def put(self, key: str, value: str) -> int:
         """Return the acknowledged revision."""
@@ -70,9 +74,10 @@ class Gateway:
         self._http.close()
         self._login = {}
 
-    def _post(self, path: str, body: dict) -> dict:
+    def _post(self, path: str, body: dict, timeout: float) -> dict:
         try:
             self._http.request("POST", f"{self._api}/{path}", json.dumps(body), self._login)
+            self._http.sock.settimeout(timeout)
             answer = self._http.getresponse()
             text = answer.read()
         except (OSError, http.client.HTTPException) as error:
