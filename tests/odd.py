@@ -14,6 +14,7 @@ from typing import Any
 
 from fleetrecover.commands import (
     _hosts,
+    _peer_port,
     _stops,
     activity,
     bump,
@@ -190,6 +191,7 @@ def every_probe() -> Iterator[tuple[str, Probe[Any]]]:
         search,
         rancher,
         _hosts,
+        _peer_port,
         _stops,
     ):
         for name, function in inspect.getmembers(module, inspect.isfunction):

@@ -24,9 +24,9 @@ def test_a_picture_shows_its_screen(name: str, ending: str) -> None:
 
 @pytest.mark.parametrize("ending", LANGUAGES)
 @pytest.mark.parametrize("name", ["diagnose", "recover"])
-def test_a_screen_fits_from_its_headline_to_its_last_line(name: str, ending: str) -> None:
+def test_a_screen_fits_from_its_headline_to_the_next_shell_prompt(name: str, ending: str) -> None:
     _querying, *lines = screen(name + ending).plain.splitlines()
-    assert len(lines) <= ROWS
+    assert len(lines) < ROWS
     assert max(map(cell_len, lines)) <= COLUMNS
 
 

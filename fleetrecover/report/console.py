@@ -337,7 +337,6 @@ def print_report(out: Console, report: RecoveryReport, *, whole: bool = False) -
         return
     if report.judgement is not None:
         print_verification(out, report.judgement, whole=whole, dead=report.dead)
-    out.print()
     prose(out, _result(report), then="  ", style="bold")
     if whole:
         print_times(out, report.seconds_to_writable, report.seconds_to_whole)

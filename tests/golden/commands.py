@@ -7,12 +7,14 @@ that a change of one of them, or of a limit, is seen by whoever reads the differ
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from itertools import takewhile
 from pathlib import Path
 from typing import Any
 
 from fleetrecover.commands import (
     _hosts,
+    _peer_port,
     _stops,
     actions,
     activity,
@@ -61,6 +63,8 @@ from fleetrecover.etcd.seed import Piece
 from fleetrecover.model import Command
 from fleetrecover.runtime.containers import Containers
 from fleetrecover.runtime.systemd import Systemd
+from fleetrecover.systemd.unit import UnitSpec
+from tests.fakes.nodes import make_container
 from tests.golden.texts import readable
 
 PLAIN = RunPaths("/d.keep", "r1")
@@ -208,6 +212,9 @@ def _evidence() -> Iterator[Made]:
     yield "last_exit", _stops.last_exit("k3s")
     yield "pod_stops", _stops.pod_stops()
     yield "leads_nowhere", _hosts.leads_nowhere("10.0.0.9", 2380)
+    service = replace(make_container(1, 3), state="exited", spec=UnitSpec("etcd", ("etcd",), user=SHELL_ODD))
+    yield "missing_user", _hosts.missing_user(service)
+    yield "listen", _peer_port.listen(2380, 2)
     yield "foreign_files", symptoms.foreign_files("etcd", [SHELL_ODD], ["/key.pem"])
     for odd, wal in (("", ""), (" wal apart", "/fast/wal")):
         yield f"kept_files{odd}", evidence.kept_files("/d/member", wal)

@@ -37,7 +37,9 @@ def shown(report, *, terminal=True):
 def test_dead_hosts_take_one_line_and_fail_no_check_on_the_screen(terminal):
     __, report = without("n2", "n3")
     text = shown(report, terminal=terminal)
-    assert text.startswith("Verify: 7 of 11 checks passed, 4 unknown\nDeclared dead, and not checked: n2, n3\n\n")
+    assert text.startswith(
+        "Verify: 7 of 11 checks passed, 4 unknown\nDeclared dead, and not checked: n2, n3\nRecovered"
+    )
     assert not re.search("unknown|unreachable|hashes match", text.partition("\n")[2])
     assert re.findall(r"(?m)^\d\. bring back [^(]*", text) == ["1. bring back only n2 ", "2. bring back n3 "]
     assert "n2, n3 can form a second cluster" in text

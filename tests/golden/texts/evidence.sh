@@ -112,6 +112,17 @@ own-address: at most 12.0 s, 8388608 bytes, exit codes 0
 said=$(LC_ALL=C timeout 2 bash -c 'exec 3<>"/dev/tcp/$0/$1"' 10.0.0.9 2380 2>&1)
 case $?:$said in 124:* | *"No route"* | *unreachable*) echo nowhere ;; esac
 
+=== missing_user
+etcd-user: at most 20.0 s, 8388608 bytes, exit codes 0
+id -u root >/dev/null || exit 1
+id -u 'it'"'"'s $HOME; a b' >/dev/null 2>&1 || echo missing
+
+=== listen
+peer-listen: at most 28.0 s, 8388608 bytes, exit codes 0
+command -v openssl >/dev/null && command -v timeout >/dev/null || exit 0
+timeout 8 openssl s_server -nocert -quiet -naccept 2 -accept 2380 </dev/null >/dev/null 2>&1
+echo "$?"
+
 === foreign_files
 foreign-files: at most 20.0 s, 8388608 bytes, exit codes 0
 foreign() { [ -z "$(find -H "$@" ! -user etcd ! -perm -g+w -print | head -n 1)" ] || printf '%s\n' "$1"; }
