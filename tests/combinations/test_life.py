@@ -50,7 +50,10 @@ class Life:
 
     def assert_full_size(self) -> None:
         self.witness.wait_for_members(*self.site.hosts)
-        self.type("verify", 0)
+        checks = self.type("verify", 0).out
+        # A unit from `run-config` does not start at boot until the operator enables it.
+        if advice := re.search(r'no restart policy on (\w+) .*`ssh .*"(?:sudo )?([^"]+)"`', checks):
+            self.lab.shell(advice[1], advice[2])
 
     def outage(self) -> None:
         self.witness.wait_for_members(*self.site.hosts)
