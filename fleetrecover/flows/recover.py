@@ -212,7 +212,7 @@ def refuse_behind(survey: Survey, again: Survey) -> None:
 
 def refuse_changed(survey: Survey, plan: Plan, again: Survey, fresh: Plan) -> None:
     """Raise Refused, listing the differences, if the second survey gives a different plan from the confirmed one."""
-    changed = differences(basis(survey, plan), basis(again, fresh))
+    changed = differences(basis(survey, plan, by_host=True), basis(again, fresh, by_host=True))
     if changed:
         raise Refused(
             _(

@@ -62,10 +62,11 @@ def _first_order(plan: Plan) -> list[s.Step]:
     return sorted(steps, key=position) if learners else steps
 
 
-def basis(survey: Survey, plan: Plan) -> Basis:
+def basis(survey: Survey, plan: Plan, *, by_host: bool = False) -> Basis:
     """Return the facts and steps that a confirmation of this plan covers.
 
-    The English keys are hashed into saved plans, so they must never be reworded.
+    The English keys are hashed into saved plans, so they must never be reworded. `by_host` keeps only the order of each
+    host's own steps: which host is fenced first depends on whether a crash-looping etcd happens to run.
     """
     found: dict[tuple[str, str], object] = {
         ("", _("the cluster")): plan.cluster,
@@ -78,7 +79,8 @@ def basis(survey: Survey, plan: Plan) -> Basis:
         found["", "--bump-revision"] = plan.revision.bump
     for node in survey.nodes:
         found |= {(node.name, what): value for what, value in _node(node, plan).items()}
-    for position, step in enumerate(step for step in plan.steps if not _needs_no_confirmation(survey, step)):
+    steps = [step for step in plan.steps if not _needs_no_confirmation(survey, step)]
+    for position, step in enumerate(sorted(steps, key=lambda step: step.node) if by_host else steps):
         found["", f"step {position + 1:3}"] = _step(survey, step)
     return found
 

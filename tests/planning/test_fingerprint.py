@@ -8,7 +8,9 @@ import pytest
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.errors import Refused
 from fleetrecover.facts import Lease, RunDir, RunManifest, Survey
+from fleetrecover.flows.recover import refuse_changed
 from fleetrecover.planning.fingerprint import basis, differences, fingerprint
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
@@ -153,6 +155,16 @@ def test_the_learner_flag_and_the_work_directory_are_part_of_the_fingerprint() -
         for work in ("/a", "/b")
     ]
     assert len(set(places)) == 2
+
+
+def test_a_confirmation_covers_the_order_of_each_hosts_steps_but_not_that_of_the_hosts() -> None:
+    seen, plan = reset()
+    fence, *rest = plan.stages
+    other_host_first = replace(plan, stages=(replace(fence, lanes=fence.lanes[::-1]), *rest))
+    assert fingerprint(seen, other_host_first) != fingerprint(seen, plan)
+    refuse_changed(seen, plan, seen, other_host_first)
+    with pytest.raises(Refused, match="in another order"):
+        refuse_changed(seen, plan, seen, replace(plan, stages=plan.stages[::-1]))
 
 
 def test_reordered_steps_are_reported_as_a_difference() -> None:
