@@ -67,6 +67,7 @@ def built(row: Row, directory: Path) -> Iterator[Site]:
         lab = Lab.up(f"life-{os.getpid()}", row.members, row.etcd, election=ELECTION, runtime=row.runtime)
         stack.callback(lab.down)
         (lab.directory / OWNER).write_text(process(os.getpid()))
+        _share_processor(lab)
         desk = directory / "desk"
         desk.mkdir()
         inventory, variables = lab.inventory.read_text(), {}
@@ -92,6 +93,14 @@ def built(row: Row, directory: Path) -> Iterator[Site]:
         planted = (PASSWORD, SECRET_VALUE, *_private_keys(lab))
         witness = stack.enter_context(Witness(lab, password=password, secrets=planted, desk=desk))
         yield Site(row, lab, _Workstation(desk / "hosts.toml", desk / "state", variables), witness)
+
+
+def _share_processor(lab: Lab) -> None:
+    """The containers of all labs are in one cgroup, which by default gets as much processor time as a single process."""
+    group = lab.state.cgroup.strip("/").partition("/")[0]
+    for setting, value in ((f"cpu/{group}/cpu.shares", 8192), (f"{group}/cpu.weight", 800)):  # cgroup v1 and v2
+        if (path := Path("/sys/fs/cgroup", setting)).exists():
+            path.write_text(str(value))
 
 
 def objects(namespace: str) -> dict[str, str]:
