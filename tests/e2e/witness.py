@@ -31,7 +31,7 @@ from tests.e2e.tool import Ran, Tool
 
 PREFIX = "/witness/"
 _KEY = re.compile(rb"/witness/\d{8}")
-WRITES_A_SECOND = 10
+WRITES_A_SECOND = 5
 """Through all members together."""
 PATIENCE = 120.0
 """Seconds for what must happen. Only a failing test waits that long."""
