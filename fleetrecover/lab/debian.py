@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from fleetrecover.lab import kubespray, systemd
+from fleetrecover.lab import kubespray
 from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.layout import HostSpec
 from fleetrecover.lab.packages import DEFAULT_VERSION, etcd_programs
@@ -16,13 +16,11 @@ DATA = "/var/lib/etcd/default"
 _NOT_IN_DEFAULTS = ("ETCD_NAME=", "ETCD_DATA_DIR=", "ETCDCTL_", "#")
 """The unit sets the name and the data directory, and the package has no settings for etcdctl."""
 
-# The first two lines do what the package's postinst does. The lab boots into its own target, not multi-user.target.
+# The first two lines do what the package's postinst does.
 _INSTALL = f"""
 id etcd >/dev/null 2>&1 || useradd --system --user-group --home-dir /var/lib/etcd --no-create-home etcd
 chown etcd:etcd /var/lib/etcd
 chown -R etcd:etcd {kubespray.SSL}
-mkdir -p {UNIT}.d
-printf '[Install]\\nWantedBy={systemd.TARGET}\\n' >{UNIT}.d/lab.conf
 systemctl daemon-reload
 systemctl enable etcd.service
 """
@@ -61,7 +59,7 @@ class Debian(SystemdHost):
     def remove(self, lab: HostAccess, spec: HostSpec) -> None:
         """Kill etcd and remove the package's unit."""
         super().remove(lab, spec)
-        lab.shell(spec.name, f"rm -rf {UNIT} {UNIT}.d; systemctl daemon-reload")
+        lab.shell(spec.name, f"rm -f {UNIT}; systemctl daemon-reload")
 
     def etcdctl(self, words: Sequence[str]) -> list[str]:
         """With the member's own certificate."""

@@ -2,7 +2,7 @@
 
 As PID 1 it behaves as on any machine, and killing it cuts the host's power. Beside a dockerd (for units that run
 containers) it is PID 1 of its own PID namespace, because dockerd expects the machine's control groups. `systemctl` on
-the host is then a wrapper that enters that namespace. In both cases it starts journald and the units enabled for `lab.target`.
+the host is then a wrapper that enters that namespace. In both cases it starts journald and the enabled units.
 """
 
 from __future__ import annotations
@@ -22,6 +22,10 @@ _FILES = r"""
 units=/etc/systemd/system
 mkdir -p $units/systemd-journal-flush.service.d
 rm -rf $units/*.wants $units/*.requires
+# A unit that is enabled later for multi-user.target starts at boot, but not what the distribution adds to that target.
+mkdir $units/lab.target.wants
+touch $units/lab.target.wants/.keep # `systemctl disable` removes an empty directory
+ln -s lab.target.wants $units/multi-user.target.wants
 for unit in systemd-tmpfiles-setup systemd-tmpfiles-setup-dev systemd-udevd systemd-update-utmp systemd-remount-fs \
   systemd-random-seed systemd-sysctl systemd-sysusers; do
   ln -sf /dev/null $units/$unit.service
@@ -124,7 +128,7 @@ def install(lab: HostAccess, name: str) -> None:
 
 def remove(lab: HostAccess, name: str) -> None:
     """Remove its files from a host that has been rebooted since it ran."""
-    lab.shell(name, f"rm -rf {SETTINGS}/{TARGET}* /usr/local/bin/systemctl")
+    lab.shell(name, f"rm -rf {SETTINGS}/{TARGET}* {SETTINGS}/multi-user.target.wants /usr/local/bin/systemctl")
 
 
 def boot(lab: HostAccess, name: str) -> None:

@@ -8,7 +8,6 @@ from itertools import count
 
 import pytest
 
-from fleetrecover.lab.system import LabError
 from tests.combinations import rows
 from tests.combinations.site import Site, break_cluster, built, objects
 from tests.e2e.conftest import labs  # noqa: F401 - the fixture removes what a killed run has left
@@ -19,14 +18,7 @@ from tests.terminal import commands_in
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.usefixtures("labs")]
 
 
-def _case(row):
-    """The known defect of docs/testing.md is expected as a timeout only. An objection of the witness still fails the row."""
-    is_known = (row.runtime, row.outage) == (rows.DEBIAN, rows.CONTAINERS_REMOVED)
-    reason = "not every member takes writes after the reboot; the cause is unknown"
-    return pytest.param(row, marks=pytest.mark.xfail(is_known, reason=reason, raises=LabError, strict=False))
-
-
-@pytest.mark.parametrize("row", [_case(row) for row in rows.ROWS], ids=lambda row: "-".join(map(str, row)))
+@pytest.mark.parametrize("row", rows.ROWS, ids=lambda row: "-".join(map(str, row)))
 def test_a_life(row, tmp_path):
     with built(row, tmp_path) as site:
         life = Life(site)
