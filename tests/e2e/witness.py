@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import http.client
 import json
-import mmap
 import re
 import shlex
 import ssl
@@ -261,10 +260,8 @@ class Witness:
 
 
 def _keys_in(path: Path) -> set[bytes]:
-    found = set()
-    if path.stat().st_size:
-        with path.open("rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as data:
-            at = -1
-            while (at := data.find(PREFIX.encode(), at + 1)) >= 0:  # several times faster than the pattern alone
-                found.update(_KEY.findall(data[at : at + len(PREFIX) + 8]))
+    """Read the file, and do not map it: an etcd that starts truncates its WAL, and a mapped page past the end is a SIGBUS."""
+    data, found, at = path.read_bytes(), set(), -1
+    while (at := data.find(PREFIX.encode(), at + 1)) >= 0:  # several times faster than the pattern alone
+        found.update(_KEY.findall(data, at, at + len(PREFIX) + 8))
     return found
