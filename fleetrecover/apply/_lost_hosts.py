@@ -14,14 +14,14 @@ from fleetrecover.language import _, joined
 class LostHosts:
     """One wait for hosts that do not respond. It lasts `patience` seconds, which is enough for a reboot.
 
-    `takes_writes` says whether the cluster does so without a host. `is_expendable` says whether the run could continue
-    without it, and is None in a command that never does.
+    `takes_writes` says whether the cluster does so without a host, or None if that is unknown. `is_expendable` says
+    whether the run could continue without it, and is None in a command that never does.
     """
 
     patience: float
     clock: Callable[[], float]
     note: Callable[[str], None]
-    takes_writes: Callable[[str], bool]
+    takes_writes: Callable[[str], bool | None]
     is_expendable: Callable[[str], bool] | None
     _since: dict[str, float] = field(default_factory=dict)
     _looked: dict[str, float] = field(default_factory=dict)
@@ -53,9 +53,12 @@ class LostHosts:
         return True
 
 
-def _status(error: RemoteError, *, serving: bool, left: float, expendable: bool) -> str:
+def _status(error: RemoteError, *, serving: bool | None, left: float, expendable: bool) -> str:
     lost = _("{host} does not respond ({reason}).", host=error.host, reason=error.reason)
-    cluster = _("The cluster takes writes.") if serving else _("The cluster takes no writes.")
+    if serving is None:
+        cluster = _("No other member can be asked whether the cluster takes writes.")
+    else:
+        cluster = _("The cluster takes writes.") if serving else _("The cluster takes no writes.")
     if expendable:
         waiting = _("Waiting up to {seconds:.0f} s, then continuing without {host}.", seconds=left, host=error.host)
         way_out = _("Ctrl-C stops the run, and the same command with `--dead {host}` resumes it.", host=error.host)

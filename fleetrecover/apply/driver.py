@@ -40,6 +40,7 @@ from fleetrecover.errors import (
     OutcomeUnknown,
     RemoteError,
     StoppedPartWay,
+    Unreachable,
 )
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import Container, Survey
@@ -240,14 +241,17 @@ class Driver:
         patience = RECONNECT_POLICY.tries.total * self.survey.fleet.ssh.stretch
         return LostHosts(patience, self.clock, self.events.note, self._takes_writes, self.is_expendable)
 
-    def _takes_writes(self, without: str) -> bool:
-        """Return whether another member commits a request. See `apply._commits`."""
+    def _takes_writes(self, without: str) -> bool | None:
+        """Return whether another member commits a request, or None if none can be asked. See `apply._commits`."""
         hosts = [
             node.host
             for node in self.survey.nodes
             if node.accessible and node.name != without and self.can_ask(node.name)
         ]
-        return () in look_at(hosts, lambda host: self.try_read(host.name, self.ctl(host.name).alarms())).values()
+        answers = look_at(hosts, lambda host: self.reader(host.name, waits=False).read(self.ctl(host.name).alarms()))
+        if all(isinstance(answer, Unreachable) for answer in answers.values()):
+            return None
+        return () in answers.values()
 
     def read(self, node: str, probe: Probe[T]) -> T:
         """Run one probe, with retries if the connection fails."""

@@ -55,10 +55,15 @@ def test_connect_timeout_lengthens_a_wait_and_etcdctls_limits_and_the_error_name
     assert "--command-timeout=15.0s" in bench.applier.ctl("etcd1").members().command.script
 
 
+def lost(host, _):
+    raise Unreachable(host.name, "no route to host")
+
+
 def waiting_for_etcd1(bench, *, expendable, serving):
-    """Return how long a read waits for a host that stays away, and what is said meanwhile."""
+    """Return how long a read waits for a host that stays away, and what is said meanwhile. None loses etcd2 too."""
     away_until(bench, 1000)
-    bench.transport.script("etcd2", "alarm-list", "{}" if serving else failed(1, "request timed out"))
+    answers = {True: "{}", False: failed(1, "request timed out"), None: lost}
+    bench.transport.script("etcd2", "alarm-list", answers[serving])
     bench.applier.is_expendable = lambda _: expendable
     notes = []
     bench.applier.events = SimpleNamespace(note=notes.append)
@@ -81,10 +86,12 @@ def test_a_host_gets_the_time_for_a_reboot_if_the_cluster_serves_or_needs_it(ben
     assert all(("The cluster takes writes" in said) is serving for said in notes)
 
 
-def test_an_instance_on_a_lost_host_is_not_called_gone_and_ends_the_wait_for_it(bench):
-    def lost(host, _):
-        raise Unreachable(host.name, "no route to host")
+def test_the_cluster_is_not_called_down_if_no_member_can_be_reached(bench):
+    _, notes = waiting_for_etcd1(bench, expendable=False, serving=None)
+    assert notes and all("No other member can be asked whether the cluster takes writes" in said for said in notes)
 
+
+def test_an_instance_on_a_lost_host_is_not_called_gone_and_ends_the_wait_for_it(bench):
     for name in ("container-state", "container-logs", "endpoint-status"):
         bench.transport.script("etcd1", name, lost)
     bench.transport.script("etcd2", "alarm-list", failed(1, "request timed out"))
