@@ -178,7 +178,7 @@ def install_schedule(
         lines += [
             *(write_file(path, text.encode(), 0o644) for path, text in systemd_units(paths, tick).items()),
             "systemctl daemon-reload",
-            f"systemctl enable --now {UNIT}.timer >/dev/null 2>&1",
+            f"systemctl enable --now {UNIT}.timer >/dev/null",
             f"systemctl is-active {UNIT}.timer >/dev/null",
         ]
     elif means == CRON:

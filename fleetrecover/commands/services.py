@@ -318,7 +318,7 @@ def autostart(name: str, policy: str) -> Action:
         f'if [ "$instance" != "$unit" ]; then echo {quote(policy)} >"$records/$instance/policy"; fi',
         # The process keeps running meanwhile.
         'assign_unit "$instance"',
-        f'if [ "$(unit_property "$unit" UnitFileState)" = {wanted} ]; then systemctl {verb} -- "$unit" 2>/dev/null; fi',
+        f'if [ "$(unit_property "$unit" UnitFileState)" = {wanted} ]; then systemctl {verb} -- "$unit"; fi',
         shown=f"systemctl {verb} {quote(name)}",
     )
 

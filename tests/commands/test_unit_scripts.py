@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.commands import units
+from fleetrecover.commands import services, units
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.supervisors import starters
@@ -374,3 +374,17 @@ def test_a_unit_without_a_named_container_is_started_on_release(world: World) ->
     world.write("state", "inactive")
     assert world.act(units.release_unit("docker", world.paths, UNIT, "", remakes=False)) == (0, units.STARTED)
     assert world.read("state") == "active"
+
+
+@pytest.mark.parametrize(("policy", "state"), [("always", "disabled"), ("no", "enabled")])
+def test_the_error_of_systemctl_is_kept_if_a_restart_policy_cannot_be_set(shell, tmp_path, policy, state) -> None:
+    systemctl = f"""case $1 in
+  show) printf '%s\\n' LoadState=loaded UnitFileState={state} ;;
+  enable|disable) echo "Failed to $1 unit: Read-only file system" >&2; exit 1 ;;
+esac"""
+    script = services.autostart("etcd", policy).command.script
+    for directory in ("/var/lib/fleetrecover/services", "/etc/systemd/system", "/run/systemd/system"):
+        script = script.replace(directory, f"{tmp_path}{directory}")
+    done = run(shell, Command("x", script), program(tmp_path / "bin", "systemctl", systemctl))
+    assert done.returncode == 1
+    assert b"Read-only file system" in done.stderr

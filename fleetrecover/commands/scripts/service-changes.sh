@@ -68,7 +68,7 @@ assign_unit() {
   mv -f "$drop_ins/$FR_LENT.new" "$drop_ins/$FR_LENT"
   [ "$policy" = no ] || rm -f "$unit_dir/$unit.d/$FR_HELD"
   reload_systemd
-  [ "$policy" = no ] || [ "$(unit_property "$unit" UnitFileState)" != disabled ] || systemctl enable -- "$unit" 2>/dev/null
+  [ "$policy" = no ] || [ "$(unit_property "$unit" UnitFileState)" != disabled ] || systemctl enable -- "$unit"
 }
 # `rename_instance ID NAME` fails if another instance has that name.
 rename_instance() {

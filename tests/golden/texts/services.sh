@@ -13,7 +13,7 @@ FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 instance=$(instance_named etcd); unit=${instance%%+*}
 if [ "$instance" != "$unit" ]; then echo always >"$records/$instance/policy"; fi
 assign_unit "$instance"
-if [ "$(unit_property "$unit" UnitFileState)" = disabled ]; then systemctl enable -- "$unit" 2>/dev/null; fi
+if [ "$(unit_property "$unit" UnitFileState)" = disabled ]; then systemctl enable -- "$unit"; fi
 undo: -
 
 === autostart not
@@ -31,7 +31,7 @@ FR_OPENED=opened FR_GRACE=30 FR_RUNS_ON=78 FR_DOES_NOT_START=80 FR_NAME_TAKEN=68
 instance=$(instance_named etcd); unit=${instance%%+*}
 if [ "$instance" != "$unit" ]; then echo no >"$records/$instance/policy"; fi
 assign_unit "$instance"
-if [ "$(unit_property "$unit" UnitFileState)" = enabled ]; then systemctl disable -- "$unit" 2>/dev/null; fi
+if [ "$(unit_property "$unit" UnitFileState)" = enabled ]; then systemctl disable -- "$unit"; fi
 undo: -
 
 === by_name start

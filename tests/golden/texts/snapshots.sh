@@ -226,7 +226,7 @@ AccuracySec=1s
 WantedBy=timers.target
 »'; } >"$t" && chmod 0644 "$t" && { sync -d "$t" 2>/dev/null || dd if=/dev/null conv=fsync 2>/dev/null 1<"$t" || [ ! -e "$t" ] || sync; } && mv -f "$t" /etc/systemd/system/fleetrecover-snapshot.timer && trap - EXIT && { sync -d /etc/systemd/system 2>/dev/null || dd if=/dev/null conv=fsync 2>/dev/null 1</etc/systemd/system || [ ! -e /etc/systemd/system ] || sync; })
 systemctl daemon-reload
-systemctl enable --now fleetrecover-snapshot.timer >/dev/null 2>&1
+systemctl enable --now fleetrecover-snapshot.timer >/dev/null
 systemctl is-active fleetrecover-snapshot.timer >/dev/null
 undo: snapshot unschedule
 
