@@ -82,9 +82,15 @@ def _named(rows: Iterable[HostRow]) -> str:
 
 
 def _member_ids(node: NodeFacts) -> set[int]:
-    if node.members:
-        return {member.id for member in node.members}
-    return {member.id for member in node.log.configuration.members} if node.log is not None else set()
+    return {member.id for member in node.members or _in_wal(node)}
+
+
+def _in_wal(node: NodeFacts) -> list[Member]:
+    """Return the members of the node's WAL. Its commit index lags, so a member that was added above it counts too."""
+    if node.log is None:
+        return []
+    members = (*node.log.configuration_at_end.members, *node.log.configuration.members)
+    return list({member.id: member for member in members}.values())
 
 
 def _was_removed(node: NodeFacts) -> bool:
@@ -142,9 +148,9 @@ def _members(node: NodeFacts) -> tuple[list[tuple[str, str]], str]:
     if node.members:
         listed = [(member.name, list(member.peer_urls)) for member in node.members]
         return _addresses(listed), _("etcd's member list")
-    if node.log is not None and node.log.configuration.members:
+    if logged := _in_wal(node):
         moved = _new_peer_urls(node)
-        kept = [(each.name, moved.get(each.name, each.peer_urls)) for each in node.log.configuration.members]
+        kept = [(each.name, moved.get(each.name, each.peer_urls)) for each in logged]
         return _addresses(kept), "the WAL"
     for container in node.containers:
         if container.config is not None and container.config.initial_cluster:
@@ -157,8 +163,7 @@ def _members(node: NodeFacts) -> tuple[list[tuple[str, str]], str]:
 
 def _new_peer_urls(node: NodeFacts) -> Mapping[str, Sequence[str]]:
     """Return the node's `--initial-cluster` if it is newer than the WAL: its member has been given another address."""
-    members = node.log.configuration.members if node.log is not None else ()
-    registered = {member.name: member.peer_urls for member in members}
+    registered = {member.name: member.peer_urls for member in _in_wal(node)}
     for container in node.theirs:
         old = registered.get(container.etcd_name)
         if container.config is not None and container.armed and old and set(old).isdisjoint(container.peer_urls):

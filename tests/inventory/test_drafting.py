@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import tomllib
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +19,7 @@ from fleetrecover.inventory.detect import from_path as from_file
 from fleetrecover.inventory.draft import Draft, HostRow, render, shared
 from fleetrecover.inventory.from_node import from_node
 from fleetrecover.model import Fleet, Host
+from tests.fakes.nodes import FakeFleet
 
 
 @pytest.fixture(autouse=True)
@@ -138,6 +140,14 @@ class TestNodes:
             ("node2", "10.0.0.2"),
         ]
         assert draft.ssh == {"user": "core"}
+
+    @pytest.mark.parametrize("shorter", ["configuration", "configuration_at_end"])
+    def test_a_member_whose_addition_or_removal_is_not_known_to_be_committed_is_a_host(self, shorter) -> None:
+        node = FakeFleet.broken(3, wiped=2).survey().node("n1")
+        two = replace(node.log.configuration, members=node.log.configuration.members[:2])
+        draft = from_node(replace(node, log=replace(node.log, **{shorter: two})), "etcd")
+        assert len(draft.rows) == 3
+        assert draft.notes[0].endswith("from the WAL")
 
     def test_the_given_host_is_taken_although_it_is_no_member(self) -> None:
         members = tuple(LiveMember(n, f"node{n}", (f"https://10.0.0.{n}:2380",), (), False) for n in (1, 2))
