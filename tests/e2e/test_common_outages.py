@@ -60,7 +60,8 @@ def await_log(lab, command, text):
     wait_until(lambda: text in lab.shell("etcd1", f"{command} 2>&1 || true"), f"{text!r} in the log", 180, 0.5)
 
 
-@pytest.mark.parametrize("target", ["REJECT", pytest.param("DROP", marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize("target", ["REJECT", "DROP"])
 def test_a_firewall_between_peers_is_named_as_the_cause(fleet, tmp_path, target):
     lab, _ = fleet(3)
     operator, keys = Newcomer(lab, tmp_path), with_a_past(lab)

@@ -15,11 +15,10 @@ from tests.harness.fault_matrix import picture
 
 pytestmark = pytest.mark.lab
 
-SLOW = (("3.2.21", "reset"), ("3.3.10", "reseed"), ("3.4.3", "reset"))
 
-
+@pytest.mark.slow
 @pytest.mark.parametrize(
-    ("version", "method"), [("3.2.21", "reseed"), *(pytest.param(*each, marks=pytest.mark.slow) for each in SLOW)]
+    ("version", "method"), [("3.2.21", "reseed"), ("3.2.21", "reset"), ("3.3.10", "reseed"), ("3.4.3", "reset")]
 )
 def test_old_etcd_recovers_from_two_disks_lost_under_load_and_is_undone(
     fleet: Fleet, version: str, method: str

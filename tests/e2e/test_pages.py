@@ -63,6 +63,7 @@ DELETIONS = (
 )
 
 
+@pytest.mark.slow
 def test_the_commands_that_bring_deletions_back_run_as_printed_without_an_inventory(
     fleet: Fleet, tmp_path: Path
 ) -> None:

@@ -29,7 +29,7 @@ def assembled(report):
     return [step["detail"] for step in report["steps"] if step["step"] == "AssemblePair"]
 
 
-@pytest.mark.parametrize("runtime", ["static-pod", pytest.param("systemd", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("runtime", ["systemd", pytest.param("static-pod", marks=pytest.mark.slow)])
 def test_a_sole_members_torn_database_is_rebuilt_from_its_wal(fleet, runtime):
     lab, tool = fleet(1, "3.5.16", runtime=runtime)
     acknowledged = lab.client().fill("/torn/", 300)

@@ -71,10 +71,8 @@ def test_two_lost_disks_of_three_are_recovered_and_undone(fleet: Fleet, method: 
     assert picture(lab) == was
 
 
-@pytest.mark.parametrize(
-    ("method", "version", "unit"),
-    [("reseed", "3.4.23", "etcd"), pytest.param("reset", "3.5.30", "etcd2", marks=pytest.mark.slow)],
-)
+@pytest.mark.slow
+@pytest.mark.parametrize(("method", "version", "unit"), [("reseed", "3.4.23", "etcd"), ("reset", "3.5.30", "etcd2")])
 def test_debians_unmodified_etcd_package_is_recovered(
     fleet: Fleet, tmp_path: Path, method: str, version: str, unit: str
 ) -> None:

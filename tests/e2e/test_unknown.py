@@ -18,7 +18,6 @@ from tests.e2e.tool import restart_policy
 pytestmark = pytest.mark.lab
 
 DATA = "/var/lib/etcd"
-FEW = ("stat", "sed", "base64", "gzip")
 EVERY = (*(each.name for each in PROGRAMS if each.need is not Need.RUNTIME and each.name != "sh"), "docker")
 """Without `sh` there is no login, which has its own tests."""
 
@@ -79,15 +78,15 @@ def lose_quorum_with_a_lagging_member(lab):
     return written
 
 
-@pytest.mark.parametrize("names", [FEW, pytest.param(EVERY, marks=pytest.mark.slow)], ids=["few", "every"])
-def test_a_missing_program_adds_no_false_finding_and_is_named(fleet, names, request):
+@pytest.mark.slow
+def test_a_missing_program_adds_no_false_finding_and_is_named(fleet, request):
     lab, tool = fleet(3)
     lab.shell("etcd1", "sed -i /^root:/s,/bin/bash,/bin/sh, /etc/passwd")  # without its login shell there is no login
     request.addfinalizer(lambda: lab.shell("etcd1", "sed -i /^root:/s,/bin/sh,/bin/bash, /etc/passwd"))
     lab.client().fill("/before/", 300, size=4000)  # a database and a WAL that are read in parts
-    faults = faults_without(lab, tool, names)
+    faults = faults_without(lab, tool, EVERY)
     lose_quorum_with_a_lagging_member(lab)
-    faults |= faults_without(lab, tool, names)
+    faults |= faults_without(lab, tool, EVERY)
     assert not faults, "\n".join(map(str, faults.items()))
 
 
