@@ -5,12 +5,13 @@ from __future__ import annotations
 import hashlib
 import posixpath
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from itertools import cycle
 
 from fleetrecover.cluster.lineage import last_written_term
 from fleetrecover.cluster.losses import Effect, classify
 from fleetrecover.commands import evidence, probes
+from fleetrecover.commands.history import StoredKey, batches
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.errors import InputError, RemoteError
 from fleetrecover.etcd import bbolt
@@ -49,15 +50,15 @@ def look_at_kept(survey: Survey, transport: Transport, run: str) -> Survey:
     found = fan_out([node.host for node in wanted.values()], one)
     known = [writes for parts in found.values() if isinstance(parts, list) for _, writes in parts if writes]
     served = _served(survey, transport, known) if known else {}
+    live = _LiveKeys(RunningMember(survey, transport, survey.healthy[0])) if survey.healthy else None
 
     def compared(name: str, data: KeptData, writes: Writes) -> KeptData:
         data = replace(data, differs=_first_difference(writes, served))
-        if data.differs is not None or data.revision is None or not survey.healthy:
+        if data.differs is not None or data.revision is None or live is None:
             return replace(data, unmatched=None)
         if writes and max(writes) in served:
             return data  # the cluster has its very last write, so it has had all the earlier ones
-        member = RunningMember(survey, transport, survey.healthy[0])
-        return _with_unmatched_keys(data, NodeReader(wanted[name].host, transport), member)
+        return _with_unmatched_keys(data, NodeReader(wanted[name].host, transport), live)
 
     looked: dict[str, tuple[KeptData, ...]] = {}
     for name, parts in found.items():
@@ -68,7 +69,23 @@ def look_at_kept(survey: Survey, transport: Transport, run: str) -> Survey:
     return _looked(survey, run, looked)
 
 
-def _with_unmatched_keys(data: KeptData, reader: NodeReader, member: RunningMember) -> KeptData:
+@dataclass
+class _LiveKeys:
+    """Looks keys up in the live cluster. The hosts' backups are mostly alike, so each key is read once for all of them."""
+
+    member: RunningMember
+    _found: dict[tuple[int, bytes], StoredKey | None] = field(default_factory=dict)
+
+    def beside(self, writes: Mapping[bytes, bbolt._Write], at: int) -> Iterator[tuple[bbolt._Write, StoredKey | None]]:
+        """Yield each write with the cluster's version of its key at a revision. A batch is read when it is reached."""
+        for batch in batches((key, len(write.value or b"")) for key, write in writes.items()):
+            unread = [key for key in batch if (at, key) not in self._found]
+            stored = dict(self.member.stored(unread, revision=at))
+            self._found |= {(at, key): stored.get(key) for key in unread}
+            yield from ((writes[key], self._found[at, key]) for key in batch)
+
+
+def _with_unmatched_keys(data: KeptData, reader: NodeReader, live: _LiveKeys) -> KeptData:
     """Look a backup's keys up in the live cluster, the latest first, until one was written there by the same write.
 
     The two share their history up to that write, so a key that differs from then on may be the backup's own.
@@ -82,13 +99,13 @@ def _with_unmatched_keys(data: KeptData, reader: NodeReader, member: RunningMemb
                 break  # older pages could only raise the count
             if number == _PAGE_GROUPS:
                 return replace(data, unmatched=None)
-            at = data.revision if data.revision and member.has_revision(data.revision) else 0
-            live = dict(member.stored({write.key for write in writes} - seen, revision=at))
+            at = data.revision if data.revision and live.member.has_revision(data.revision) else 0
+            latest: dict[bytes, bbolt._Write] = {}
             for write in writes:
-                if write.key in seen:
-                    continue
-                seen.add(write.key)
-                theirs = live.get(write.key)
+                if write.key not in seen:
+                    seen.add(write.key)
+                    latest[write.key] = write
+            for write, theirs in live.beside(latest, at):
                 is_equal = write.value == (theirs.value if theirs else None)
                 if is_equal and theirs and theirs.revision == write.revision:
                     return replace(data, unmatched=unmatched, contradicted=contradicted)

@@ -102,6 +102,22 @@ def test_heartbeats_on_many_pages_do_not_hide_the_keys_before_them(fleet: Fleet)
     assert [data.unmatched for data in fleet.data(fleet.look())] == [1]
 
 
+def test_only_the_keys_since_the_shared_write_are_read_and_once_for_all_hosts(fleet: Fleet, monkeypatch) -> None:
+    writes = dict.fromkeys(WRITES, b"." * 600_000)
+    fleet.write(fleet.kept, writes)
+    fleet.write(fleet.serving, {30: b"since"})
+    asked = []
+
+    def stored(_, keys, revision):
+        asked.extend(keys)
+        return [(key, StoredKey(writes[10], 1, 10)) for key in keys if key == b"k10"]
+
+    monkeypatch.setattr(RunningMember, "stored", stored)
+    found = fleet.look(node(3, None, keeps=(RunDir(RUN, str(fleet.keep), None, original=True),)))
+    assert [data.unmatched for host in ("etcd2", "etcd3") for data in found.node(host).keep(RUN).kept] == [1, 1]
+    assert asked == [b"k11", b"k10"]
+
+
 def test_a_backup_contained_in_the_live_data_may_be_cleaned(fleet: Fleet) -> None:
     assert fleet.differs() is None
     fleet.write(fleet.serving, WRITES | {12: b"since"})
