@@ -36,7 +36,7 @@ from fleetrecover.flows.session import Environment, Flow, NothingToDo, Observati
 from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning import undo as u
-from fleetrecover.planning.clean import AcceptedLoss, CleanPlan, check_kept, make_clean
+from fleetrecover.planning.clean import AcceptedLoss, CleanPlan, check_kept, make_clean, to_remove
 from fleetrecover.planning.ending import LastLook, describe_failed, reconnect_advice
 from fleetrecover.records.documents import stages_document
 from fleetrecover.records.journal import Journal
@@ -280,13 +280,16 @@ def _judge_undo(
     return UndoReport(plan.run, "undone", plan.nodes, 0, plan.written_since, tuple(worker.outcomes), not_started)
 
 
-def clean(means: UndoEnvironment, wanted: str, accepted: AcceptedLoss | None = None) -> UndoReport:
+def clean(
+    means: UndoEnvironment, wanted: str, accepted: AcceptedLoss | None = None, *, confirmed: bool = False
+) -> UndoReport:
     """Delete a run's backups. `accepted` is the data loss that the operator explicitly accepted.
 
     Raises Refused unless the run is closed, the cluster is complete and healthy, and no backup is ahead of it. This is
-    checked both before and after the confirmation.
+    checked before the prompt, and again once the nodes are locked. If an earlier prompt has `confirmed` the run, the
+    first of the two is skipped.
     """
-    return carry_out(_Clean(means, wanted, accepted or AcceptedLoss()), means)
+    return carry_out(_Clean(means, wanted, accepted or AcceptedLoss(), confirmed), means)
 
 
 @dataclass(frozen=True)
@@ -294,10 +297,15 @@ class _Clean(Flow[CleanPlan, UndoReport]):
     means: UndoEnvironment
     wanted: str
     accepted: AcceptedLoss
+    confirmed: bool
     command = "clean"
 
     def look(self, agreed: Observation[CleanPlan] | None) -> Observation[CleanPlan]:
-        """Run every check each time, because the cluster may have failed while the prompt was open."""
+        """Run every check again under the lock, because the cluster may have failed while the prompt was open."""
+        if agreed is None and self.confirmed:  # only the nodes to lock are needed
+            survey = take_survey(self.means.fleet, self.means.transport, logs=False)
+            run = _run_meant(survey, self.wanted)
+            return Observation(survey, run, to_remove(survey, run))
         survey, run, plan = _look_to_clean(self.means, agreed.run if agreed else self.wanted, self.accepted)
         return Observation(survey, run, plan)
 

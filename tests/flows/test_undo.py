@@ -115,6 +115,14 @@ def test_clean_compares_the_backups_before_and_after_the_prompt(world: World) ->
     assert undo.clean(world.means, RUN, AcceptedLoss(31)).outcome == "cleaned"
 
 
+def test_a_run_that_is_confirmed_already_has_its_backups_compared_once_under_the_lock(world: World) -> None:
+    world.shown = kept_ahead
+    with pytest.raises(Refused, match="31 revisions ahead"):
+        undo.clean(world.means, RUN, confirmed=True)
+    assert (world.asked, world.done) == (1, []), "it is refused by the second look, not the first"
+    assert undo.clean(world.means, RUN, AcceptedLoss(31), confirmed=True).outcome == "cleaned"
+
+
 def test_clean_of_an_unreadable_backup_needs_accept_loss_unknown(world: World) -> None:
     unread = KeptData("/original", problem="not a WAL")
     world.shown = lambda survey: with_kept(survey, unread)

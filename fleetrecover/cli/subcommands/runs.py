@@ -101,7 +101,7 @@ def clean(
         done: list[Any] = []
         for each in runs:
             with _after(done, each):
-                done.append(work(env, each, accepted))
+                done.append(work(env, each, accepted, confirmed=bool(done)))
     if settings.json:
         print_json(_document(done[0]) if wanted else {"schema": 1, "runs": [_document(each) for each in done]})
         return
