@@ -14,8 +14,9 @@ from collections.abc import Mapping
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.bumps import bump_for
+from fleetrecover.cluster.instances import own_name
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.supervisors import made_by_unit
+from fleetrecover.cluster.supervisors import made_by_unit, recreating_units
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _, joined
 from fleetrecover.planning.plan import Plan
@@ -65,8 +66,8 @@ def _first_order(plan: Plan) -> list[s.Step]:
 def basis(survey: Survey, plan: Plan, *, by_host: bool = False) -> Basis:
     """Return the facts and steps that a confirmation of this plan covers.
 
-    The English keys are hashed into saved plans, so they must never be reworded. `by_host` keeps only the order of each
-    host's own steps: which host is fenced first depends on whether a crash-looping etcd happens to run.
+    The English keys are hashed into saved plans, so they must never be reworded. `by_host` leaves out what depends on
+    whether a crash-looping etcd happens to run: which host is fenced first, and the steps for a joiner's old container.
     """
     found: dict[tuple[str, str], object] = {
         ("", _("the cluster")): plan.cluster,
@@ -80,7 +81,9 @@ def basis(survey: Survey, plan: Plan, *, by_host: bool = False) -> Basis:
     for node in survey.nodes:
         found |= {(node.name, what): value for what, value in _node(node, plan).items()}
     steps = [step for step in plan.steps if not _needs_no_confirmation(survey, step)]
-    for position, step in enumerate(sorted(steps, key=lambda step: step.node) if by_host else steps):
+    if by_host:
+        steps = sorted((step for step in steps if not _comes_and_goes(survey, plan, step)), key=lambda step: step.node)
+    for position, step in enumerate(steps):
         found["", f"step {position + 1:3}"] = _step(survey, step)
     return found
 
@@ -131,6 +134,14 @@ def _needs_no_confirmation(survey: Survey, step: s.Step) -> bool:
         return False
     there = survey.node(step.node).named(step.name)
     return there is not None and (there.id, there.restart_policy) == (step.container_id, step.restart_policy)
+
+
+def _comes_and_goes(survey: Survey, plan: Plan, step: s.Step) -> bool:
+    """Return whether a step depends on a joiner's container, which its unit removes and creates at every start."""
+    if step.node not in plan.joins or not isinstance(step, s.Fence | s.StartOriginal | s.Reopen | s.RestorePolicy):
+        return False
+    node = survey.node(step.node)
+    return any(recreating_units(node, own_name(survey, node)))
 
 
 def _step(survey: Survey, step: s.Step) -> str:

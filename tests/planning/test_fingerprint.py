@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from dataclasses import replace
 
 import pytest
@@ -16,8 +17,15 @@ from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import AddMember, KeepData, KeepElsewhere, StartOriginal, Step
 from tests.fakes.nodes import FakeFleet, make_log
-from tests.fakes.recovery import finish
-from tests.planning.builders import degraded_fleet, plan_for_fleet, with_node
+from tests.fakes.recovery import finish, planned
+from tests.planning.builders import (
+    ATTACHING_UNIT,
+    RECREATING_UNIT,
+    degraded_fleet,
+    plan_for_fleet,
+    with_node,
+    with_units,
+)
 
 
 def grown(survey: Survey, name: str) -> Survey:
@@ -165,6 +173,17 @@ def test_a_confirmation_covers_the_order_of_each_hosts_steps_but_not_that_of_the
     refuse_changed(seen, plan, seen, other_host_first)
     with pytest.raises(Refused, match="in another order"):
         refuse_changed(seen, plan, seen, replace(plan, stages=plan.stages[::-1]))
+
+
+@pytest.mark.parametrize("unit", [RECREATING_UNIT, ATTACHING_UNIT], ids=["recreates it", "only starts it"])
+def test_a_joiners_container_may_come_and_go_during_the_prompt_only_if_its_unit_recreates_it(unit) -> None:
+    fleet = with_units(FakeFleet.broken(3, wiped=2), unit)
+    present = fleet.survey(), planned(fleet, RecoverOptions())[1]
+    fleet.nodes[1].container = None
+    absent = fleet.survey(), planned(fleet, RecoverOptions())[1]
+    for agreed, fresh in ((present, absent), (absent, present)):
+        with nullcontext() if unit.remakes else pytest.raises(Refused, match="Fence on n2"):
+            refuse_changed(*agreed, *fresh)
 
 
 def test_reordered_steps_are_reported_as_a_difference() -> None:
