@@ -125,10 +125,8 @@ def test_undelete_from_before_the_wal_is_refused_unless_a_snapshot_is_named(flee
     assert lab.client().read("/app/") == written
 
 
-@pytest.mark.parametrize(
-    ("etcd", "restores"),
-    [("3.5.16", 1), *(pytest.param(each, 3, marks=SLOW) for each in ("3.4.23", "3.7.1"))],
-)
+@SLOW
+@pytest.mark.parametrize(("etcd", "restores"), [("3.5.16", 1), ("3.4.23", 3), ("3.7.1", 3)])
 def test_a_restore_to_a_revision_gives_what_a_client_saw_then(fleet, etcd, restores):
     lab, tool = fleet(1, etcd)
     work = Workload(lambda path, body: post(lab, path, body), EtcdFailed, seed=3)

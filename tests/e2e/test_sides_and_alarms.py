@@ -33,10 +33,8 @@ def exceed_quota(lab: Lab) -> dict[str, str]:
     return keys
 
 
-@pytest.mark.parametrize(
-    ("nodes", "lost"),
-    [(1, ()), pytest.param(3, (), marks=pytest.mark.slow), pytest.param(3, ("etcd2", "etcd3"), marks=pytest.mark.slow)],
-)
+@pytest.mark.slow
+@pytest.mark.parametrize(("nodes", "lost"), [(1, ()), (3, ()), (3, ("etcd2", "etcd3"))])
 def test_a_recovery_under_nospace_ends_writable_with_the_history_freed(fleet: Fleet, nodes: int, lost: tuple[str, ...]):
     lab, tool = fleet(nodes)
     keys = exceed_quota(lab)
