@@ -73,6 +73,12 @@ def from_snapshot(node: NodeFacts, cluster: str, snapshot: str, members: Sequenc
     return _with_candidates(draft, node, named, _("snapshot {name}", name=snapshot))
 
 
+def _configured_peers(node: NodeFacts) -> set[str]:
+    """Return the addresses of the other members in the node's `--initial-cluster`, which may be out of date."""
+    members = [each for one in node.containers if one.config for each in one.config.initial_cluster.items()]
+    return {address for __, address in _addresses(members) if not _same(node, address)}
+
+
 def _login(node: NodeFacts) -> dict[str, object]:
     return {key: value for key in ("user", "port") if (value := getattr(node.host, key)) is not None}
 

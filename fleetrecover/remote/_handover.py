@@ -6,13 +6,20 @@ a one-time code or a touch of a security key.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+import threading
+from collections.abc import Callable, Iterator, Mapping
+from concurrent.futures import Future
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar
 
+from fleetrecover import limits
+from fleetrecover.errors import InputError
+from fleetrecover.remote import sockets
+
 if TYPE_CHECKING:
+    from fleetrecover.model import Host
     from fleetrecover.remote.config.settings import Target
 
 
@@ -26,11 +33,16 @@ _Link = TypeVar("_Link", bound=_Closable)
 
 
 class Handover(Generic[_Link]):
-    """The links that closed transports have left open. While it `collects`, a transport that closes leaves its links here."""
+    """The links that closed transports have left open. While it `collects`, a transport that closes leaves its links here.
+
+    `resolve` is set by a transport that can take over a connection from `connect_early`.
+    """
 
     def __init__(self, *, collects: bool = False) -> None:
         self.collects = collects
+        self.resolve: Callable[[Host], Target] | None = None
         self._links: dict[Target, list[_Link]] = {}
+        self._early: dict[Target, Future[sockets.QuickSocket]] = {}
 
     def give(self, links: Mapping[Target, list[_Link]]) -> None:
         """Keep these links open."""
@@ -43,6 +55,34 @@ class Handover(Generic[_Link]):
             link.target = target
         return links
 
+    def connect_early(self, host: Host) -> None:
+        """Begin the TCP connection to a host that the next transport will probably need. Nothing is sent over it.
+
+        If the host is silent, the wait for it then ends that much earlier. A connection that is not taken soon is closed.
+        """
+        if self.resolve is None:
+            return
+        try:
+            target = _unnamed(self.resolve(host))
+        except InputError:
+            return  # the next transport reports it, if it needs that host
+        if target.gateway is not None or target.proxy_command is not None or target in self._early:
+            return
+        self._early[target] = attempt = Future()
+        threading.Thread(target=_connect, args=(target, attempt), name=f"connect {host.name}", daemon=True).start()
+        expiry = threading.Timer(limits.FRESH, self._drop_early, [target])
+        expiry.daemon = True
+        expiry.start()
+
+    def take_early(self, target: Target) -> Future[sockets.QuickSocket] | None:
+        """Return the attempt of `connect_early`; None if there is none, or it has already failed."""
+        attempt = self._early.pop(_unnamed(target), None)
+        return None if attempt is None or (attempt.done() and attempt.exception()) else attempt
+
+    def _drop_early(self, target: Target) -> None:
+        if attempt := self.take_early(target):
+            attempt.add_done_callback(_disconnect)
+
     def close(self) -> None:
         """Close the links that nobody has taken, those behind a jump host first."""
         for target in sorted(self._links, key=lambda target: target.gateway is None):
@@ -52,6 +92,18 @@ class Handover(Generic[_Link]):
 
 def _unnamed(target: Target) -> Target:
     return replace(target, label="")
+
+
+def _connect(target: Target, attempt: Future[sockets.QuickSocket]) -> None:
+    try:
+        attempt.set_result(sockets._connect_to(target))
+    except Exception as error:
+        attempt.set_exception(error)
+
+
+def _disconnect(attempt: Future[sockets.QuickSocket]) -> None:
+    if attempt.exception() is None:
+        attempt.result().close()
 
 
 _CURRENT: ContextVar[Handover[Any] | None] = ContextVar("handover", default=None)

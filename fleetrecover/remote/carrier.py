@@ -151,13 +151,7 @@ class Carrier(ABC):
             elif target.proxy_command is not None:
                 sock = sockets.ProxySocket(target.proxy_command)
             else:
-                sock = sockets.connect(
-                    target.address,
-                    target.port,
-                    target.connect_timeout,
-                    family=target.family,
-                    source=target.bind_address,
-                )
+                sock = sockets._connect_to(target)
             with closing(sock):
                 # The pipes of a command are there before it has connected.
                 if not accepts and not isinstance(sock, sockets.ProxySocket) and is_alive(target, Reach.PORT):

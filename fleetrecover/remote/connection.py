@@ -15,6 +15,7 @@ import threading
 import time
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from concurrent.futures import Future
 from contextlib import contextmanager, suppress
 from typing import Any
 
@@ -84,6 +85,7 @@ class SshTransport(Carrier):
         self._host_keys = HostKeys(self._settings, self._credentials, self._scan)
         self._greetings: dict[str, _Greeting] = {}
         self._handover: _handover.Handover[_Link] = _handover.current()
+        self._handover.resolve = self._settings.target
 
     def begin(self, hosts: Iterable[Host]) -> None:
         """Start connecting in the background. Each host's first request waits for its connection and gets its error."""
@@ -242,6 +244,7 @@ class SshTransport(Carrier):
                         keys=self._keys,
                         gateway=gateway,
                         sleep=self._sleep,
+                        early=self._handover.take_early(target),
                     )
                 ]
             return self._links[target][0]
@@ -302,6 +305,7 @@ class _Link:
         gateway: _Link | None,
         sleep: Callable[[float], None],
         first: _Link | None = None,
+        early: Future[sockets.QuickSocket] | None = None,
     ) -> None:
         self.target = target
         self.busy = threading.Lock()
@@ -311,6 +315,7 @@ class _Link:
         self._keys = keys
         self._gateway = gateway
         self._first = first
+        self._early = early  # a TCP connection that was begun for its first login
         self._timeout = target.connect_timeout
         self._sleep = sleep
         self._opening = threading.Lock()
@@ -570,9 +575,8 @@ class _Link:
         """Return what reaches the server where no jump host does: TCP, or the pipes of its ProxyCommand."""
         target = self.target
         if target.proxy_command is None:
-            return sockets.connect(
-                target.address, target.port, self._timeout, family=target.family, source=target.bind_address
-            )
+            early, self._early = self._early, None
+            return sockets._connect_to(target) if early is None else early.result()
         with answering(target, dialogue) as askpass:
             sock = sockets.ProxySocket(target.proxy_command, askpass.environment if askpass else None)
             if askpass is not None:

@@ -11,11 +11,14 @@ import threading
 import time
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from fleetrecover import limits
 from fleetrecover._compat import keep_old_names
 from fleetrecover.language import _
+
+if TYPE_CHECKING:
+    from fleetrecover.remote.config.settings import Target
 
 _SAID = 2048
 
@@ -72,6 +75,13 @@ def connect(
         else:
             return sock
     raise failure
+
+
+def _connect_to(target: Target) -> QuickSocket:
+    """Connect directly to a server, with its settings. Raises OSError."""
+    return connect(
+        target.address, target.port, target.connect_timeout, family=target.family, source=target.bind_address
+    )
 
 
 class ProxySocket:

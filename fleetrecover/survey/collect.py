@@ -268,7 +268,10 @@ def _look(fleet: Fleet, transport: Transport, logs: bool, memory: ReadCache, loo
     readers = {host.name: memory.reader(host, transport) for host in fleet.hosts}
 
     def begin(host: Host) -> NodeFacts:
-        return read_instances(fleet, readers[host.name], memory, logs=logs)
+        node = read_instances(fleet, readers[host.name], memory, logs=logs)
+        if memory.on_instances is not None:
+            memory.on_instances(node)
+        return node
 
     first = lookout.look_at(fleet.hosts, begin)
     looked = _without_other_clusters(fleet, [node for node in first.values() if isinstance(node, NodeFacts)])

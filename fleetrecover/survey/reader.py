@@ -151,6 +151,7 @@ class ReadCache:
     paired: dict[Hashable, tuple[Salvaged | None, tuple[str, ...]]] = field(default_factory=dict, kw_only=True)
     awaited: dict[str, Policy] = field(default_factory=dict, kw_only=True)  # hosts that a survey waits for if lost
     silent: dict[str, dict[int, str]] = field(default_factory=dict, kw_only=True)  # ports that a node found silent
+    on_instances: Callable[[NodeFacts], None] | None = field(default=None, kw_only=True)  # before its data is read
     _marks: dict[str, Bookmark] = field(default_factory=dict, kw_only=True)
     _by_the_way: dict[str, dict[Command, Result]] = field(default_factory=dict)
     _steady: dict[str, tuple[dict[Command, Result], float]] = field(default_factory=dict)
@@ -167,6 +168,10 @@ class ReadCache:
         """Return where the reading of a node's WAL ended."""
         with self._lock:
             return self._marks.setdefault(name, Bookmark())
+
+    def _with_bookmark_only(self, name: str, new_name: str) -> ReadCache:
+        """Return a new cache that reads a node's WAL on from here, for an inventory that gives the node another name."""
+        return ReadCache(_marks={new_name: self.bookmark(name)})
 
     def likely(self, name: str, *, logs: bool) -> tuple[Command, ...]:
         """Return the commands that the next survey will send to an unchanged node, with or without logs."""

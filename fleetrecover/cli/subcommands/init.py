@@ -6,7 +6,7 @@ import os
 import re
 import shlex
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -22,12 +22,15 @@ if TYPE_CHECKING:
     from fleetrecover.facts import NodeFacts, Problem, Server, Survey
     from fleetrecover.inventory.draft import Draft
     from fleetrecover.model import Fleet, Host, Transport
+    from fleetrecover.survey.reader import ReadCache
     from fleetrecover.survey.search import SearchResult
 
 app = typer.Typer()
 
 _INSPECTED_SNAPSHOTS = 3
 _SCHEME = "ssh://"
+_GIVEN = "node"
+"""The name of the host of `--from` until the inventory names it."""
 FILE_ENDS = (".yml", ".yaml", ".json", ".rkestate", ".ini", ".cfg", ".toml")
 TARGET = re.compile(
     r"(?:(?P<user>[^\s@:]+)@)?(?:\[(?P<six>[^\]\s]+)\]|(?P<host>[^\s@:\[\]/-][^\s@:\[\]/]*))(?::(?P<port>\d{1,5}))?"
@@ -103,14 +106,16 @@ def init(
     _tell_next(draft)
 
 
-def _draft(origin: str, cluster: str | None, login: _Login, group: str | None = None) -> Draft:
-    """Draft an inventory from a host or a file."""
+def _draft(
+    origin: str, cluster: str | None, login: _Login, group: str | None = None, memory: ReadCache | None = None
+) -> Draft:
+    """Draft an inventory from a host or a file. `memory` is the cache for the host's first survey."""
     from fleetrecover.inventory.ansible.convert import GROUP
     from fleetrecover.inventory.detect import check_values, from_path
     from fleetrecover.inventory.draft import shared
 
     if not _is_file(origin):
-        return shared(_ask(_without_scheme(origin), cluster, login))
+        return shared(_ask(_without_scheme(origin), cluster, login, memory))
     draft = _with_options(from_path(Path(origin), cluster, group=group or GROUP), login)
     check_values(draft, Path(origin))
     return shared(draft)
@@ -123,20 +128,20 @@ def _is_file(origin: str) -> bool:
 
 
 @contextmanager
-def _inventory_from(origin: str, key: Path | None) -> Iterator[None]:
+def _inventory_from(origin: str, key: Path | None) -> Iterator[ReadCache | None]:
     """Make the inventory for `recover --from` that of the block: one that lists the host, or else a new one.
 
-    The block goes on over the connections that were opened for it. Raises InputError rather than overwrite a file.
+    The block goes on over the connections that were opened for it, and gets what was read as a cache. Raises InputError
+    rather than overwrite a file.
     """
-    from fleetrecover.inventory.draft import render
     from fleetrecover.inventory.loader import DEFAULT, ENVIRONMENT, places
     from fleetrecover.remote._handover import handing_over
-    from fleetrecover.util.files import write_private
 
     login = _Login(sudo=False, gateway=None, key=_key_file(key))
     named = settings.inventory or os.environ.get(ENVIRONMENT)
     output = Path(os.path.expanduser(named or DEFAULT))  # noqa: PTH111  # raises nothing for a home of nobody
     existing = next((path for path in ([output] if named else places()) if os.path.lexists(path)), None)
+    memory = None
     with handing_over() as handover:
         if existing is not None and _lists(existing, origin, login):
             say(_("Using {inventory}, which lists {origin}.", inventory=existing, origin=origin))
@@ -152,11 +157,34 @@ def _inventory_from(origin: str, key: Path | None) -> Iterator[None]:
                 ),
             )
         else:
-            draft = _draft(origin, None, login)
-            write_private(output, render(draft, output))
-            _tell(draft, f" → {output}")
+            memory = _write_for_recovery(origin, login, output, handover.connect_early)
         handover.collects = False
-        yield
+        yield memory
+
+
+def _write_for_recovery(
+    origin: str, login: _Login, output: Path, connect_early: Callable[[Host], None]
+) -> ReadCache | None:
+    """Write the inventory, and return the cache for the recovery's survey.
+
+    The wait for dead hosts is the longest part of that survey, so it begins while the given host's WAL is still read.
+    """
+    from fleetrecover.inventory.draft import render
+    from fleetrecover.inventory.from_node import _configured_peers
+    from fleetrecover.survey.reader import ReadCache
+    from fleetrecover.util.files import write_private
+
+    def connect_to_peers(node: NodeFacts) -> None:
+        for address in _configured_peers(node):
+            connect_early(replace(node.host, name=address, address=address))
+
+    memory = ReadCache(on_instances=connect_to_peers)
+    draft = _draft(origin, None, login, memory=memory)
+    write_private(output, render(draft, output))
+    _tell(draft, f" → {output}")
+    given = None if _is_file(origin) else _host_of(_without_scheme(origin)).address
+    name = next((row.name for row in draft.rows if row.address == given), None)
+    return None if name is None else memory._with_bookmark_only(_GIVEN, name)
 
 
 def _lists(inventory: Path, origin: str, login: _Login) -> bool:
@@ -247,10 +275,10 @@ def _host_of(origin: str) -> Host:
         raise InputError(
             _("--from {origin}: {port} is not a port", origin=origin, port=port), hint=_("the default SSH port is 22")
         )
-    return Host("node", found["six"] or found["host"], user=found["user"], port=port)
+    return Host(_GIVEN, found["six"] or found["host"], user=found["user"], port=port)
 
 
-def _search(fleet: Fleet) -> tuple[SearchResult, Draft | None, Problem | None]:
+def _search(fleet: Fleet, memory: ReadCache | None) -> tuple[SearchResult, Draft | None, Problem | None]:
     """Search the fleet's only host for etcd, with sudo if the login needs it. The survey's fleet has the settings that worked.
 
     Also return the draft from a snapshot there, if the host has no data, and the reason if sudo was tried in vain.
@@ -258,16 +286,16 @@ def _search(fleet: Fleet) -> tuple[SearchResult, Draft | None, Problem | None]:
     from fleetrecover.survey.collect import take_survey
     from fleetrecover.survey.search import find_etcd
 
-    with connected(fleet, ["node"]) as transport:
-        first = take_survey(fleet, transport)
+    with connected(fleet, [_GIVEN]) as transport:
+        first = take_survey(fleet, transport, memory=memory)
         if fleet.ssh.sudo or not _lacks_rights(first.nodes[0]):
             search = find_etcd(fleet, transport, first=first)
             return search, _snapshot_draft(search.survey, transport), None
-    search, of_snapshot, __ = _search(replace(fleet, ssh=replace(fleet.ssh, sudo=True)))
+    search, of_snapshot, __ = _search(replace(fleet, ssh=replace(fleet.ssh, sudo=True)), memory)
     refusal = search.survey.nodes[0].problem
     if refusal is None:
         return search, of_snapshot, None
-    with connected(fleet, ["node"]) as transport:  # the account may still see the members
+    with connected(fleet, [_GIVEN]) as transport:  # the account may still see the members
         search = find_etcd(fleet, transport, first=first)
         return search, _snapshot_draft(search.survey, transport), refusal
 
@@ -282,7 +310,7 @@ def _lacks_rights(node: NodeFacts) -> bool:
     return bool(data.forbidden) or not node.containers
 
 
-def _ask(origin: str, cluster: str | None, login: _Login) -> Draft:
+def _ask(origin: str, cluster: str | None, login: _Login, memory: ReadCache | None) -> Draft:
     """Log in to one node, checking its host key as always, and draft an inventory from its member list."""
     from fleetrecover.diagnosis.rules.instances import unsupported_findings
     from fleetrecover.inventory.from_node import from_node
@@ -291,7 +319,7 @@ def _ask(origin: str, cluster: str | None, login: _Login) -> Draft:
     host = _host_of(origin)
     fleet = Fleet(cluster or "etcd", (host,), SshSettings(sudo=login.sudo, gateway=login.gateway, key=login.key))
     say_wait(_("querying {origin} …", origin=origin))
-    search, of_snapshot, sudo_refusal = _search(fleet)
+    search, of_snapshot, sudo_refusal = _search(fleet, memory)
     survey, node = search.survey, search.survey.nodes[0]
     if node.problem is not None:
         raise not_reached(origin, node)

@@ -41,6 +41,7 @@ if TYPE_CHECKING:
     from fleetrecover.model import Transport
     from fleetrecover.planning.plan import Plan
     from fleetrecover.records.saved_plan import SavedPlan
+    from fleetrecover.survey.reader import ReadCache
 
 app = typer.Typer()
 
@@ -325,11 +326,11 @@ def recover(
         image=image,
         bump_revision=bump_revision,
     )
-    with nullcontext() if origin is None else _inventory_from(origin, key):
+    with nullcontext() if origin is None else _inventory_from(origin, key) as memory:
         if dry_run:
             _plan(options)
         else:
-            _recover(options, agreed, yes)
+            _recover(options, agreed, yes, memory)
 
 
 def _saved_plan(path: Path) -> SavedPlan:
@@ -338,12 +339,14 @@ def _saved_plan(path: Path) -> SavedPlan:
     return read_plan(path)
 
 
-def _recover(options: RecoverOptions, agreed: SavedPlan | None, yes: str | None) -> None:
+def _recover(
+    options: RecoverOptions, agreed: SavedPlan | None, yes: str | None, memory: ReadCache | None = None
+) -> None:
     with open_fleet() as (fleet, transport):
         from fleetrecover.survey.collect import begin_survey
         from fleetrecover.survey.reader import ReadCache
 
-        memory = ReadCache()
+        memory = memory or ReadCache()
         begin_survey(fleet, transport, memory)
         # These imports run while the nodes respond.
         from fleetrecover.flows.recover import recover as run
