@@ -6,9 +6,12 @@ from dataclasses import replace
 import pytest
 
 from benchmarks.recovery import linked, lose_most
+from fleetrecover import limits
+from fleetrecover.cli import root
 from fleetrecover.commands.probes import parse_proof
+from fleetrecover.etcd.wal import Bookmark
 from fleetrecover.inventory.loader import load_fleet
-from fleetrecover.remote import open_transport
+from fleetrecover.remote import open_transport, sockets
 from fleetrecover.survey.verify import verify, whole_fleet
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
@@ -43,3 +46,24 @@ def test_the_wal_stays_on_its_host_and_is_replayed_once(fleet, version):
 
     assert proof.bump and "matches the survivor's" in compared(proof).detail
     assert not compared(replace(proof, hash=proof.hash + 1)).ok
+
+
+def test_recover_from_connects_to_the_peers_before_it_reads_the_wal_and_reads_that_once(fleet, tmp_path, monkeypatch):
+    lab, _ = fleet(3, "3.4.23")
+    lab.client().fill("/bulk/", 4000, 10_000)
+    _, survivor = lose_most(lab, killed=True)
+    events, connect, finish = [], sockets._connect_to, Bookmark._finish
+
+    def read(bookmark, reader, needed, fetch):
+        events.append("rest of the WAL" if reader.names else "whole WAL")
+        return finish(bookmark, reader, needed, fetch)
+
+    monkeypatch.setattr(sockets, "_connect_to", lambda target: events.append("connect") or connect(target))
+    monkeypatch.setattr(Bookmark, "_finish", read)
+    monkeypatch.setattr(limits, "FRESH", 600)
+    monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path))
+    monkeypatch.chdir(tmp_path)
+    with linked(lab, 0, 0) as (path, _):
+        monkeypatch.setenv("FLEETRECOVER_SSH_CONFIG", str(path / "ssh_config"))
+        assert root.run(["recover", "--from", lab.host(survivor).address, "--dry-run"]) == 0
+    assert events == [*["connect"] * 3, "whole WAL", "rest of the WAL"]

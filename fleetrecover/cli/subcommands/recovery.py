@@ -205,7 +205,9 @@ def plan(
     _plan(options, origin, output)
 
 
-def _plan(options: RecoverOptions, origin: Path | None = None, output: Path | None = None) -> None:
+def _plan(
+    options: RecoverOptions, origin: Path | None = None, output: Path | None = None, memory: ReadCache | None = None
+) -> None:
     from fleetrecover.flows.losses import losses_of_choice
     from fleetrecover.flows.observe import look
 
@@ -215,7 +217,7 @@ def _plan(options: RecoverOptions, origin: Path | None = None, output: Path | No
         found, diagnosis, made = plan_file(origin, options)
     else:
         with open_fleet() as (fleet, transport), _repeating("plan", options.survivor):
-            found, diagnosis, made = look(environment(fleet, transport, None), options)
+            found, diagnosis, made = look(environment(fleet, transport, None, memory=memory), options)
             if made is not None and not made.resumed:
                 made = replace(
                     made, lost_objects=losses_of_choice(found, transport, diagnosis.choice, options.survivor)
@@ -328,7 +330,7 @@ def recover(
     )
     with nullcontext() if origin is None else _inventory_from(origin, key) as memory:
         if dry_run:
-            _plan(options)
+            _plan(options, memory=memory)
         else:
             _recover(options, agreed, yes, memory)
 
