@@ -19,6 +19,7 @@ from fleetrecover.cluster.host_names import with_local_host_names
 from fleetrecover.cluster.instances import derived_instance, own_of
 from fleetrecover.cluster.leaders import followers
 from fleetrecover.cluster.members import peer_addresses
+from fleetrecover.cluster.replica import Replica
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.snapshots import listing
 from fleetrecover.errors import OddAnswer, RemoteError, TooMuch
@@ -180,8 +181,6 @@ def _may_have_started(node: NodeFacts, since: float) -> bool:
 
     That looks like a WAL that has lost entries, for which the advice is a restore.
     """
-    from fleetrecover.cluster.replica import Replica  # noqa: PLC0415 - imported while the nodes answer
-
     on_its_clock = since + (node.clock_offset or 0.0) - limits.JUST_STARTED
     has_written = any(file.mtime >= on_its_clock for file in node.signs)
     return has_written and node.status is None and Replica.of(node).lost_wal_entries

@@ -11,6 +11,7 @@ from typing import Any
 from fleetrecover.cluster._disks import needs_no_mount
 from fleetrecover.cluster.instances import own_of
 from fleetrecover.cluster.obstacles import runs_without_mount
+from fleetrecover.cluster.replica import Replica
 from fleetrecover.cluster.run_data import evidence_backup
 from fleetrecover.commands import evidence, node_programs, probes
 from fleetrecover.commands.base import Probe
@@ -139,14 +140,15 @@ def read_member(
         live = (*live, *first_data_probes(reader, wanted, *files_to_assess(seen, listing)))
     reader.foresee(live)
     if more:
-        asked_of = with_status(fleet, reader, node, more[0], results[1])
-        live_facts = {name: getattr(asked_of, name) for name in ("status", "status_problem", "members", "alarms")}
-        seen = replace(seen, **live_facts)
+        seen = _with_live_facts(seen, with_status(fleet, reader, node, more[0], results[1]))
     if listing is None:
         return replace(seen, log_problem=problem)
     if listing.data.forbidden:
         return _not_allowed(seen, listing.data)
     read = read_data(reader, seen, listing, wanted) if wanted is not None else seen
+    if Replica.of(read).skips_writes:
+        # A sound member looks the same after an entry without a revision, such as a lease. Its commit index now shows that.
+        read = _with_live_facts(read, with_status(fleet, reader, node, more[0], reader.batch(more)[0]))
     if listing.without_mount is not None and listing.data.absent is not None:
         if needs_no_mount(read, own):
             return replace(read, data=listing.without_mount)
@@ -157,6 +159,13 @@ def read_member(
         absent = Problem(UNMOUNTED, _("the disk of {path} is not there", path=listing.data.absent.path))
         return replace(seen, log_problem=absent, db_problem=absent)
     return read
+
+
+def _with_live_facts(node: NodeFacts, asked: NodeFacts) -> NodeFacts:
+    """Return the node's facts with what its running etcd has reported in `asked`."""
+    return replace(
+        node, status=asked.status, status_problem=asked.status_problem, members=asked.members, alarms=asked.alarms
+    )
 
 
 def _not_allowed(node: NodeFacts, data: DataDir) -> NodeFacts:

@@ -5,6 +5,10 @@ from dataclasses import replace
 
 import pytest
 
+from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.cluster.replica import Replica
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.facts import RunDir
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.remote import open_transport
@@ -54,6 +58,27 @@ def test_a_busy_members_database_is_surveyed_and_compared_with_a_backup(fleet):
             assert (data.differs is None) == (run == "same")
         assert "key-page" in transport.sent
     lab.shell("etcd1", "rm -r /root/same /root/other")
+
+
+def test_a_lease_between_the_reads_of_the_wal_and_the_database_is_no_lost_wal(fleet, monkeypatch):
+    lab, __ = fleet(1, "3.5.16")
+    lab.client().put("/mark", "x")
+    inventory = load_fleet(lab.inventory)
+    with closing(open_transport(inventory, inventory.hosts)) as transport:
+        batch = transport.batch
+
+        def with_a_lease(host, commands):
+            if [each.name for each in commands[-2:]] != ["wal-file", "ranges"]:
+                return batch(host, commands)
+            before = batch(host, commands[:-1])
+            assert lab.etcdctl("etcd1", "lease", "grant", "600").returncode == 0
+            assert lab.etcdctl("etcd1", "endpoint", "hashkv").returncode == 0  # it commits the database
+            return [*before, *batch(host, commands[-1:])]
+
+        monkeypatch.setattr(transport, "batch", with_a_lease)
+        survey = take_survey(inventory, transport)
+    assert Replica.of(survey.nodes[0]).db_ahead_of_log
+    assert diagnose(survey, RecoverOptions()).verdict is Verdict.HEALTHY
 
 
 def test_a_history_with_a_denied_value_is_an_error(fleet, monkeypatch):

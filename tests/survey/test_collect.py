@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import threading
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
@@ -10,6 +11,7 @@ from itertools import count
 import pytest
 
 from fleetrecover import limits
+from fleetrecover.cluster.replica import Replica
 from fleetrecover.cluster.run_data import backup_is_evidence
 from fleetrecover.commands.probes import WalFile
 from fleetrecover.errors import FormatError, RemoteError, Unreachable
@@ -46,6 +48,26 @@ def test_the_leader_is_queried_again_after_a_read_times_out(leader_then):
     [seen] = take_survey(Fleet("prod", (Host("etcd2", "10.0.0.2"),)), transport).nodes
     assert seen.status.leader_id == leader_then
     assert seen.status.problem == ("x is unhealthy: context deadline exceeded" if leader_then else "it has no leader")
+
+
+@pytest.mark.parametrize(("commit_then", "skips"), [(20, True), (21, False), (None, False)])
+def test_a_member_that_seems_to_skip_writes_is_asked_for_its_commit_index_again(monkeypatch, commit_then, skips):
+    """A lease that is granted between the reads of the WAL and the database moves the index, and not the revision."""
+
+    def said(commit):
+        return re.sub(r'"raftIndex": \d+', f'"raftIndex": {commit}', live(2)["endpoint-status"])
+
+    def read_data(reader, seen, *_):
+        return replace(seen, log=log(2, [(2, 20)]), db=database(seen.status.revision, applied=21))
+
+    monkeypatch.setattr("fleetrecover.survey.node.read_data", read_data)
+    answers = {
+        "containers": sound(2)["containers"].replace('"exited"', '"running"'),
+        "endpoint-status": [said(20), said(commit_then) if commit_then else failed(1, "connection refused")],
+    }
+    transport = FakeTransport({"etcd2": sound(2) | live(2) | answers})
+    [seen] = take_survey(Fleet("prod", (Host("etcd2", "10.0.0.2"),)), transport).nodes
+    assert (seen.status and seen.status.commit, Replica.of(seen).skips_writes) == (commit_then, skips)
 
 
 @pytest.mark.parametrize(("applied", "written", "read_twice"), [(20, 2**40, False), (22, 0, False), (22, 2**40, True)])
