@@ -258,11 +258,11 @@ AGAIN = _("check the nodes with `fleetrecover survey`, then run the same command
 
 @contextmanager
 def changing(hint: str = AGAIN) -> Iterator[None]:
-    """Mark a block that may change a node: a RemoteError that escapes it becomes StoppedPartWay."""
+    """Mark a block that may change a node: a RemoteError or InputError that escapes it becomes StoppedPartWay."""
     try:
         yield
-    except RemoteError as error:
+    except (RemoteError, InputError) as error:
         raise StoppedPartWay(
             _("stopped part-way: {error}", error=error.message),
             hint=formatted("{}; {}", error.hint, hint) if error.hint else hint,
-        ).after({error.host: error}) from error
+        ).after({error.host: error} if isinstance(error, RemoteError) else {}) from error

@@ -12,6 +12,7 @@ from fleetrecover.errors import (
     CommandFailed,
     FleetRecoverError,
     FormatError,
+    InputError,
     OddAnswer,
     OutcomeUnknown,
     RemoteError,
@@ -49,9 +50,10 @@ def test_the_module_docstring_lists_every_error_class() -> None:
         OutcomeUnknown("etcd1", "lost"),
         CommandFailed("etcd1", "no", exit_code=1),
         OddAnswer("etcd1", "machine: what"),
+        InputError("etcd1: etcd rejected the password of user root", hint="set ETCDCTL_USER"),
     ],
 )
-def test_a_remote_error_after_a_change_exits_21(error: RemoteError) -> None:
+def test_a_remote_error_or_bad_input_after_a_change_exits_21(error: FleetRecoverError) -> None:
     with pytest.raises(StoppedPartWay) as caught, changing("run it again"):
         raise error
     assert caught.value.code == 21
