@@ -68,7 +68,7 @@ class Handover(Generic[_Link]):
             return  # the next transport reports it, if it needs that host
         if target.gateway is not None or target.proxy_command is not None or target in self._early:
             return
-        self._early[target] = attempt = Future()
+        self._early[target] = attempt = Future[sockets.QuickSocket]()
         threading.Thread(target=_connect, args=(target, attempt), name=f"connect {host.name}", daemon=True).start()
         expiry = threading.Timer(limits.FRESH, self._drop_early, [target])
         expiry.daemon = True
