@@ -123,7 +123,10 @@ def of_inspect(draw: random.Random, at: Path) -> list[str]:
     file = at / draw.choice(
         ("db", "snap.zip", "x.gz", "0000000000000000-0000000000000000.wal", "0.snap", "a.wal.broken")
     )
-    file.write_bytes(changed(draw.choice(ETCD), draw))
+    data = draw.choice(ETCD)
+    byte = draw.randrange(len(data))
+    in_place = data[:byte] + draw.randbytes(1) + data[byte + 1 :]  # a shift leaves hardly any database readable
+    file.write_bytes(draw.choice((in_place, changed(data, draw))))
     return ["inspect", str(file), "--json"]
 
 
