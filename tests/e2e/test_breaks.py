@@ -144,10 +144,8 @@ def test_one_stale_and_one_wiped_member_are_recovered(fleet: Fleet) -> None:
     lab.power_on(*HOSTS)
     done = recover(lab, tool)
     if done.code == 12:  # the two without data were up first, and have elected one of them: as in break 14
-        assert "stop the empty side" in done.err and "ahead: etcd1" in done.err, done.err
-        for name in ("etcd2", "etcd3"):
-            lab.shell(name, "docker stop etcd")
-        done = recover(lab, tool)
+        assert "ahead: etcd1" in done.err and "`fleetrecover recover --survivor etcd1`" in done.err, done.err
+        done = recover(lab, tool, "--survivor", "etcd1")
     assert done.code == 0, done.err
     assert_all_there(lab, tool, keys)
 
