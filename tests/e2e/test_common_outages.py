@@ -330,11 +330,11 @@ def test_expired_kubeadm_certificates_are_diagnosed(newcomer, seconds):
 
 
 @pytest.mark.slow
-def test_a_non_root_login_is_shown_the_command_with_sudo(newcomer):
+def test_a_non_root_login_needs_no_option(newcomer):
     lab, operator = newcomer(1, "3.5.16")
-    refused = operator.type(f"fleetrecover init --from ops@{lab.hosts[0].address} --cluster prod")
-    assert refused.code == 3
-    assert "Cluster prod: healthy" in operator.follow(operator.follow(refused)).headline
+    written = operator.type(f"fleetrecover init --from ops@{lab.hosts[0].address} --cluster prod")
+    assert (written.code, "sudo = true is set" in written.text) == (0, True)
+    assert "Cluster prod: healthy" in operator.follow(written).headline
 
 
 @pytest.mark.slow
