@@ -129,7 +129,7 @@ LET_IN = 0.3
 INSIST = 2
 """How long a failing request is retried on the node itself, without a round trip for each try."""
 FRESH = 5.0
-"""The maximum age of cached results that the next survey reuses: those fetched with the lock, or that rarely change."""
+"""The maximum age of what the next survey reuses: results that came with the lock or rarely change, and early connections."""
 JUST_SEEN = 2.0
 """The maximum age of a survey that is not repeated after locking, if there was no prompt and no other run."""
 LOADED_A_SECOND = 100_000_000

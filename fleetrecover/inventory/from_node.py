@@ -75,7 +75,8 @@ def from_snapshot(node: NodeFacts, cluster: str, snapshot: str, members: Sequenc
 
 def _configured_peers(node: NodeFacts) -> set[str]:
     """Return the addresses of the other members in the node's `--initial-cluster`, which may be out of date."""
-    members = [each for one in node.containers if one.config for each in one.config.initial_cluster.items()]
+    configs = [container.config for container in node.containers if container.config is not None]
+    members = [member for config in configs for member in config.initial_cluster.items()]
     return {address for __, address in _addresses(members) if not _same(node, address)}
 
 

@@ -147,7 +147,7 @@ def read_member(
         return _not_allowed(seen, listing.data)
     read = read_data(reader, seen, listing, wanted) if wanted is not None else seen
     if Replica.of(read).skips_writes:
-        # A sound member looks the same after an entry without a revision, such as a lease. Its commit index now shows that.
+        # A lease grant between the reads of the WAL and the database looks the same. A new commit index tells them apart.
         read = _with_live_facts(read, with_status(fleet, reader, node, more[0], reader.batch(more)[0]))
     if listing.without_mount is not None and listing.data.absent is not None:
         if needs_no_mount(read, own):

@@ -131,8 +131,8 @@ def _is_file(origin: str) -> bool:
 def _inventory_from(origin: str, key: Path | None) -> Iterator[ReadCache | None]:
     """Make the inventory for `recover --from` that of the block: one that lists the host, or else a new one.
 
-    The block goes on over the connections that were opened for it, and gets what was read as a cache. Raises InputError
-    rather than overwrite a file.
+    The block goes on over the connections that were opened for it. Yields the cache for its first survey, if there is one.
+    Raises InputError rather than overwrite a file.
     """
     from fleetrecover.inventory.loader import DEFAULT, ENVIRONMENT, places
     from fleetrecover.remote._handover import handing_over
