@@ -12,6 +12,7 @@ from typing import Any
 
 from fleetrecover.lab import Lab
 from fleetrecover.lab.drill import leader_of
+from fleetrecover.lab.layout import DOCKER
 from tests import forked
 from tests.e2e.proxy import Proxy
 
@@ -139,8 +140,9 @@ RUNS = {
 def state_of(lab: Lab, host: str) -> str:
     """All that a run could change on a host: containers or units, and files below the data's parent."""
     runtime = next(spec.runtime for spec in lab.state.hosts if spec.name == host)
+    runs = RUNS["docker" if runtime in DOCKER else runtime]
     # At each start, a crash-looping etcd creates and removes .touch to test its directory.
-    return lab.shell(host, f"{RUNS[runtime]}; find /var/lib/etcd* -maxdepth 1 ! -name .touch | sort")
+    return lab.shell(host, f"{runs}; find /var/lib/etcd* -maxdepth 1 ! -name .touch | sort")
 
 
 def restart_policy(lab: Lab, policy: str) -> None:
