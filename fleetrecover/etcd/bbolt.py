@@ -557,14 +557,21 @@ def _count_keys(read: ReadPages, source: str) -> int:
     return 0
 
 
-def _count_existing_keys(read: ReadPages, source: str) -> int:
-    """Count the keys that exist at the latest revision. The bucket also has their older versions, and deleted keys."""
+def _count_existing_keys(read: ReadPages, source: str) -> int | None:
+    """Count the keys that exist at the latest revision. The bucket also has their older versions, and deleted keys.
+
+    A damaged record gives None, since only etcd can tell whether it still loads. A damaged page raises FormatError.
+    """
     existing: set[int] = set()
-    for key, revision in key_revisions(read, source):
-        if revision is None:
-            existing.discard(hash(key))
-        else:
-            existing.add(hash(key))
+    try:
+        for key, revision in key_revisions(read, source):
+            if revision is None:
+                existing.discard(hash(key))
+            else:
+                existing.add(hash(key))
+    except FormatError:
+        _count_keys(read, source)  # reads the pages, but not their records
+        return None
     return len(existing)
 
 

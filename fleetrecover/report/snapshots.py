@@ -195,7 +195,7 @@ def catalogue_document(cluster: str, catalogue: Catalogue) -> dict[str, Any]:
 
 def print_saved(out: Console, saved: SavedSnapshot) -> None:
     """Print the result of `snapshot save`."""
-    keys = counted(saved.content.keys or 0, "key")
+    keys = _("an unknown number of keys") if saved.content.keys is None else counted(saved.content.keys, "key")
     prose(
         out,
         _(
