@@ -71,6 +71,14 @@ def test_an_unhealthy_member_without_a_known_cause_shows_its_warnings_and_is_rep
     assert [each.code for each in concluded(symptoms=symptoms).diagnosis.findings] == [KEPT]
 
 
+def test_the_warnings_of_a_removed_member_are_not_shown_beside_their_cause():
+    removed = replace(surveyed().nodes[-1].log, node_id=99)
+    found = concluded(serves=False, log=removed, symptoms=Symptoms(warnings=("publish error",))).diagnosis
+    codes = {each.code for each in found.findings}
+    assert "returned-member" in codes
+    assert "etcd-warnings" not in codes
+
+
 @pytest.mark.parametrize(
     ("port", "error", "times", "age", "is_named"),
     [
