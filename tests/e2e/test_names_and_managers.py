@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import pytest
 
 from fleetrecover.lab import Lab
+from fleetrecover.lab.system import wait_until
 from tests.e2e.conftest import Fleet
-from tests.e2e.outages import assert_whole, lose_disks
+from tests.e2e.outages import assert_whole, lose_disks, tells_members, write_and_kill
 from tests.e2e.tool import leader_of, state_of
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
@@ -42,15 +45,13 @@ def test_containers_with_different_names_are_recovered_under_those_names(fleet: 
     leader = leader_of(lab)
     named_by_member(lab)
     try:
-        writer = lab.client().writer(prefix="/load/", threads=8)
-        writer.start()
-        writer.wait_for(600)
-        lab.kill_all_at_once(power=True)
-        acknowledged = writer.stop()
-        lab.power_on(*HOSTS)
-        for name in HOSTS:
-            if name != leader:
-                lab.wipe(name)
+        acknowledged, _, others = write_and_kill(lab, leader=leader)
+        for name in others:  # wiped while all are starting, a member can bootstrap again and be refilled
+            lab.shell(name, f"docker stop --time=1 {name}")
+            lab.wipe(name)
+        wait_until(partial(tells_members, lab, leader), f"{leader}'s etcd to tell who its members are")
+        for name in others:
+            lab.shell(name, f"docker start {name}")
         done = tool.recover(lab.name).document
         assert (done["outcome"], done["survivor"]["name"]) == ("recovered", leader)
         assert names(lab) == {host: {host: "always running"} for host in HOSTS}
