@@ -121,8 +121,10 @@ def test_silent_hosts_and_a_hanging_sudo_are_reported_as_timeouts(fleet: Fleet, 
     assert nodes["etcd1"]["reachable"]
     assert "accepted the connection, but sent nothing for 1 s" in nodes["etcd3"]["error"]
     assert "for `sudo -n sh` to start for ops" in nodes["etcd2"]["error"]
-    told = [finding["advice"] or "" for finding in ran.document["findings"]]
-    assert any("--dead etcd3" in text for text in told), told
+    assert "its etcd answers the other nodes" in nodes["etcd3"]["error"]
+    advice = "\n".join(finding["advice"] or "" for finding in ran.document["findings"])
+    assert "--dead" not in advice
+    assert "raise connect_timeout" in advice
 
 
 @pytest.mark.slow

@@ -58,6 +58,7 @@ def test_the_documented_practice_commands_succeed(page: str, tmp_path: Path) -> 
 DELETIONS = (
     "recover --from root@10.0.0.11",
     "history",
+    "history --since '30m ago' --namespace shop",
     "undelete --namespace shop --yes prod",
     "snapshot restore nightly --at 14:02 --replace-living",
 )
@@ -234,8 +235,7 @@ def test_every_documented_command_runs_on_a_real_cluster(fleet: Fleet, tmp_path:
     typed("diagnose --dead etcd3", codes=(10,))
     typed("recover --dead etcd3", more=yes, codes=(10,))
     database = "etcd1:/var/lib/etcd/member/snap/db"
-    for line in ("snapshot restore everything --replace-living", "snapshot restore before-upgrade"):
-        typed(line, *line.split()[:3], "--replace-living", "--dead", "etcd3", more=yes, codes=(10,))
+    typed("snapshot restore everything --replace-living", more=("--dead", "etcd3", *yes), codes=(10,))
     lab.wipe("etcd2")
     typed(f"snapshot restore {database}", more=("--dead", "etcd3", "--replace-living", *yes), codes=(10,))
     assert lab.client().count("/k/") == 20

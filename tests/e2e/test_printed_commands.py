@@ -220,7 +220,7 @@ def test_a_copied_disk_is_moved_away_and_a_reinstalled_host_gets_its_certificate
     lab.shell("etcd1", "chown -R 52034:52034 /var/lib/etcd")
     lab.shell("etcd3", f"docker rm -f etcd; rm -rf /var/lib/etcd {SSL}")
     assert tool.recover(lab.name).code == 0
-    assert lab.shell("etcd3", f"stat -c %u {key}") == "52034\n"
+    assert lab.shell("etcd3", f"stat -c %u:%a {key}") == "0:600\n"  # etcd runs as root, whoever owns the data
     assert_whole(lab, tool, keys)
 
 
