@@ -167,7 +167,8 @@ class NodeLease:
         try:
             # Lock the first node alone, so that of two simultaneous runs one gets it and the other locks nothing.
             self._take_all(self.nodes[:1])
-            self._take_all(self.nodes)
+            if len(self.nodes) > 1:  # a prefetch saves time only while other nodes are being locked
+                self._take_all(self.nodes)
             for host in self._taken:
                 self._threads.append(
                     threading.Thread(target=self._beat, args=(host,), name=f"hold {host.name}", daemon=True)

@@ -73,6 +73,18 @@ def test_probes_for_the_next_survey_are_sent_with_the_lock_request() -> None:
     assert len([each for each in transport.asked[:asked] if each.name == probe.command.name]) == 2 * len(names)
 
 
+def test_the_only_reachable_node_is_left_to_the_next_survey() -> None:
+    """A request of its own would come before the survey's wait for the silent hosts, instead of during it."""
+    memory, node = ReadCache(), surveys.node(1)
+    transport = FakeTransport({"etcd1": {"take-hold": 0, "still-held": 0, "release-hold": 0, "*": b"x"}})
+    reader = NodeReader(node.host, transport)
+    reader.foresee([probes.machine()])
+    memory.note(reader, logs=True)
+    nodes, before = [node, NodeFacts(surveys.node(2).host, reachable=False)], len(transport.asked)
+    with h.NodeLease(transport, nodes, lambda _: PATHS, h.make_holder("r1"), memory=memory):
+        assert [each.name for each in transport.asked[before:]] == ["take-hold", "still-held"]
+
+
 @pytest.mark.parametrize(
     ("seen", "answers", "at_once"),
     [
