@@ -214,10 +214,10 @@ class NodeLease:
         taken = {host.name for host in self._taken}
 
         def one(host: Host) -> None:
-            if host.name in taken:
-                self._look_ahead(host)
-            else:
+            if host.name not in taken:
                 self._take(by_name[host.name], ahead=len(nodes) > 1)
+            elif busy_with(self._still[host.name]) is None:
+                self._look_ahead(host)
 
         outcomes = fan_out([node.host for node in nodes], one)
         for outcome in outcomes.values():
@@ -241,7 +241,7 @@ class NodeLease:
             wanted, begun = self._ahead(node.name) if ahead else (), time.time()
             result, quiet, *prefetched = self._run(node.host, action.command, still, *wanted)
             if result.exit_code == 0:
-                if self._memory is not None and busy_with(quiet) is None:
+                if self._memory is not None and wanted and busy_with(quiet) is None:
                     self._memory.give(node.name, run(wanted, prefetched), begun)
                 self._taken.append(node.host)
                 self._still[node.name] = quiet

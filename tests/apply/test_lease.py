@@ -14,8 +14,9 @@ from fleetrecover import limits
 from fleetrecover.apply import lease as h
 from fleetrecover.commands import actions, probes
 from fleetrecover.commands.base import BUSY
+from fleetrecover.commands.node_programs import missing_programs
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.errors import Held, Refused, StoppedPartWay
+from fleetrecover.errors import Held, Refused, StoppedPartWay, Unreachable
 from fleetrecover.facts import Lease, NodeFacts
 from fleetrecover.flows import session
 from fleetrecover.survey.reader import NodeReader, ReadCache
@@ -73,16 +74,42 @@ def test_probes_for_the_next_survey_are_sent_with_the_lock_request() -> None:
     assert len([each for each in transport.asked[:asked] if each.name == probe.command.name]) == 2 * len(names)
 
 
-def test_the_only_reachable_node_is_left_to_the_next_survey() -> None:
+def surveyed_long_ago(monkeypatch, **answers):
+    """Return a transport, and the cache of a survey of etcd1 whose results are too old to be reused."""
+    locking = {"take-hold": 0, "still-held": 0, "release-hold": 0, "*": b"x"}
+    transport, memory = FakeTransport({"etcd1": locking | answers, "etcd2": locking}), ReadCache()
+    reader = NodeReader(surveys.node(1).host, transport)
+    reader.batch([probes.machine(), missing_programs()])
+    with monkeypatch.context() as earlier:
+        earlier.setattr("time.monotonic", lambda: -2 * limits.FRESH)
+        memory.note(reader, logs=True)
+    assert reader.steady
+    transport.asked.clear()
+    return transport, memory
+
+
+def test_the_only_reachable_node_is_left_to_the_next_survey(monkeypatch) -> None:
     """A request of its own would come before the survey's wait for the silent hosts, instead of during it."""
-    memory, node = ReadCache(), surveys.node(1)
-    transport = FakeTransport({"etcd1": {"take-hold": 0, "still-held": 0, "release-hold": 0, "*": b"x"}})
-    reader = NodeReader(node.host, transport)
-    reader.foresee([probes.machine()])
-    memory.note(reader, logs=True)
-    nodes, before = [node, NodeFacts(surveys.node(2).host, reachable=False)], len(transport.asked)
+    transport, memory = surveyed_long_ago(monkeypatch)
+    nodes = [surveys.node(1), NodeFacts(surveys.node(2).host, reachable=False)]
     with h.NodeLease(transport, nodes, lambda _: PATHS, h.make_holder("r1"), memory=memory):
-        assert [each.name for each in transport.asked[before:]] == ["take-hold", "still-held"]
+        assert [each.name for each in transport.asked] == ["take-hold", "still-held"]
+        assert not memory.reader(nodes[0].host, transport).ahead
+
+
+@pytest.mark.parametrize(
+    "answers",
+    [
+        {"machine": ["x", Unreachable("etcd1", "connection reset")]},
+        {"still-held": [failed(BUSY, "busy: copy, at most 3000 s more\n"), 0]},
+    ],
+    ids=["the prefetch fails", "a command of an earlier run was still changing the node"],
+)
+def test_the_next_survey_reads_the_first_node_itself_if(monkeypatch, answers) -> None:
+    transport, memory = surveyed_long_ago(monkeypatch, **answers)
+    nodes = [surveys.node(1), surveys.node(2)]
+    with h.NodeLease(transport, nodes, lambda _: PATHS, h.make_holder("r1"), sleep=lambda _: None, memory=memory):
+        assert not memory.reader(nodes[0].host, transport).ahead
 
 
 @pytest.mark.parametrize(
