@@ -154,7 +154,7 @@ def carry_out(flow: Flow[P, R], means: Environment) -> R:
     agreed = replace(agreed, losses=flow.list_losses(agreed))
     flow.confirm(agreed)
 
-    # If a second survey will follow, its probes travel with the request for the lock, which saves a round trip.
+    # If a second survey will follow, its probes can travel with the requests for the locks, which saves a round trip.
     prefetch = None if _is_current(flow, surveyed_at) else flow.memory
     # A host that cannot be locked must not stop the others. A plan with a step there is refused.
     lockable = [node for node in agreed.survey.nodes if not cannot_write(node) or node.keep(agreed.run) is not None]

@@ -88,7 +88,7 @@ def surveyed_long_ago(monkeypatch, **answers):
     return transport, memory
 
 
-def test_the_only_reachable_node_is_left_to_the_next_survey(monkeypatch) -> None:
+def test_nothing_is_prefetched_from_the_only_reachable_node(monkeypatch) -> None:
     """A request of its own would come before the survey's wait for the silent hosts, instead of during it."""
     transport, memory = surveyed_long_ago(monkeypatch)
     nodes = [surveys.node(1), NodeFacts(surveys.node(2).host, reachable=False)]
@@ -105,7 +105,7 @@ def test_the_only_reachable_node_is_left_to_the_next_survey(monkeypatch) -> None
     ],
     ids=["the prefetch fails", "a command of an earlier run was still changing the node"],
 )
-def test_the_next_survey_reads_the_first_node_itself_if(monkeypatch, answers) -> None:
+def test_the_first_node_is_read_again_without_a_usable_prefetch(monkeypatch, answers) -> None:
     transport, memory = surveyed_long_ago(monkeypatch, **answers)
     nodes = [surveys.node(1), surveys.node(2)]
     with h.NodeLease(transport, nodes, lambda _: PATHS, h.make_holder("r1"), sleep=lambda _: None, memory=memory):
