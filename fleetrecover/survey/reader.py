@@ -181,21 +181,25 @@ class ReadCache:
     def changing(self, name: str) -> tuple[Command, ...]:
         """Return the `likely` commands, without the STEADY ones if their results are still fresh."""
         with self._lock:
-            known, at = self._steady.get(name, ({}, 0.0))
-        steady = known if time.monotonic() - at < limits.FRESH else {}
+            steady = self._fresh(name)
         return tuple(each for each in self.likely(name, logs=True) if each not in steady)
 
     def give(self, name: str, results: dict[Command, Result], since: float) -> None:
         """Store results of the `changing` commands, which came with another batch, for the next survey."""
         with self._lock:
-            self._given[name] = self._steady.get(name, ({}, 0.0))[0] | results, since
+            self._given[name] = self._fresh(name) | results, since
 
     def stopped(self) -> None:
         """Note that every etcd was just stopped, so that the next survey reuses the fresh BESIDE results."""
         with self._lock:
-            for name, (known, at) in self._steady.items():
-                if time.monotonic() - at < limits.FRESH:
+            for name in self._steady:
+                if known := self._fresh(name):
                     self._lasting[name] = {each: known[each] for each in known if each.name in BESIDE}
+
+    def _fresh(self, name: str) -> dict[Command, Result]:
+        """Return a node's STEADY results, or none if they are too old to be reused."""
+        known, at = self._steady.get(name, ({}, 0.0))
+        return known if time.monotonic() - at < limits.FRESH else {}
 
     def reader(self, host: Host, transport: Transport) -> NodeReader:
         """Return a node's reader for a new survey, preloaded with the results from `give` if they are fresh."""

@@ -13,7 +13,7 @@ import pytest
 from fleetrecover import limits
 from fleetrecover.apply import lease as h
 from fleetrecover.commands import actions, probes
-from fleetrecover.commands.base import BUSY
+from fleetrecover.commands.base import BUSY, NOT_RUN
 from fleetrecover.commands.node_programs import missing_programs
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import Held, Refused, StoppedPartWay, Unreachable
@@ -95,6 +95,13 @@ def test_nothing_is_prefetched_from_the_only_reachable_node(monkeypatch) -> None
     with h.NodeLease(transport, nodes, lambda _: PATHS, h.make_holder("r1"), memory=memory):
         assert [each.name for each in transport.asked] == ["take-hold", "still-held"]
         assert not memory.reader(nodes[0].host, transport).ahead
+
+
+def test_a_probe_that_the_prefetch_skipped_is_not_answered_with_an_old_result(monkeypatch) -> None:
+    transport, memory = surveyed_long_ago(monkeypatch, programs=["x", NOT_RUN])
+    nodes = [surveys.node(1), surveys.node(2)]
+    with h.NodeLease(transport, nodes, lambda _: PATHS, h.make_holder("r1"), memory=memory):
+        assert list(memory.reader(nodes[0].host, transport).ahead) == [probes.machine().command]
 
 
 @pytest.mark.parametrize(
