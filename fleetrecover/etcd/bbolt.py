@@ -655,10 +655,11 @@ def key_revisions(read: ReadPages, source: str = "db") -> Iterator[tuple[bytes, 
 
     The values of the bucket `key` are mvccpb.KeyValue {1 key, …}. Raises FormatError.
     """
+    subject = _("a key of the bucket `key`")
     for name, rows in walk_buckets(read, source):
         for revision, value in rows if name == b"key" else ():
             key = next((field.data for field in protobuf.fields(value, source=source) if field.number == 1), b"")
-            main = _revision(revision, _("a key of the bucket `key`"), source)
+            main = _revision(revision, subject, source)
             yield key, None if len(revision) == 18 else main
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import posixpath
+from collections.abc import Sequence
 from dataclasses import replace
 
 from fleetrecover.checks.base import HistoryReach
@@ -12,6 +13,7 @@ from fleetrecover.errors import FormatError, RemoteError
 from fleetrecover.etcd import wal
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.model import Transport
+from fleetrecover.remote import look_at
 from fleetrecover.snapshots.archive import base_name
 from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow
 from fleetrecover.snapshots.listing import list_snapshots
@@ -35,25 +37,35 @@ def snapshots_by_name(survey: Survey, transport: Transport) -> list[SnapshotRow]
     return sorted(rows, key=lambda row: row.first.mtime)
 
 
+def _longest_wal(members: Sequence[NodeFacts], transport: Transport) -> tuple[NodeFacts, int, str]:
+    """Return the member whose WAL begins first, that index, and its oldest segment. Raises FormatError, RemoteError."""
+    by_name, wals = {node.name: node for node in members}, []
+    listings = look_at([node.host for node in members], lambda host: wal_files(by_name[host.name], transport))
+    for name, files in listings.items():
+        if isinstance(files, RemoteError):
+            raise files
+        first = wal.first_index(posixpath.basename(each.path) for each in files)
+        wals.append((by_name[name], first, files[0].path))
+    return min(wals, key=lambda each: each[1])
+
+
 def history_reach(survey: Survey, transport: Transport, latest: Catalogue) -> HistoryReach | None:
     """Return the reach of the longest WAL, given the latest snapshots. None without quorum, a snapshot or a readable WAL."""
     newest, members = latest.newest, [node for node in survey.healthy if node.has_member]
     if newest is None or not newest.first.index or not members:
         return None
     try:
-        listings = [(node, [each.path for each in wal_files(node, transport)]) for node in members]
-        firsts = [wal.first_index(map(posixpath.basename, paths)) for __, paths in listings]
-        node, paths = listings[firsts.index(min(firsts))]
-        created, closed = NodeReader(node.host, transport).read(file_times(paths[0]))
+        node, first, path = _longest_wal(members, transport)
+        created, closed = NodeReader(node.host, transport).read(file_times(path))
     except (FormatError, RemoteError):
         return None
-    since = closed if min(firsts) else created or closed  # a segment that follows another is created in advance
+    since = closed if first else created or closed  # a segment that follows another is created in advance
     status, snapshot = node.serves, newest.first
     assert status is not None
     # Each entry makes at most one revision. The snapshot may be newer than the survey.
     older = snapshot.revision is not None and snapshot.revision < status.revision
     is_new = older and status.revision - (snapshot.revision or 0) > status.commit - snapshot.index
-    if is_new or snapshot.index < min(firsts) - 1:
+    if is_new or snapshot.index < first - 1:
         return HistoryReach("", 0, since, is_new)
     # After a recovery, only the latest snapshot is known to be of the new history.
     recovered = any(each.keeps for each in survey.nodes)
