@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from fleetrecover.checks.base import HistoryReach
 from fleetrecover.commands import probes
@@ -37,16 +37,30 @@ def snapshots_by_name(survey: Survey, transport: Transport) -> list[SnapshotRow]
     return sorted(rows, key=lambda row: row.first.mtime)
 
 
-def _longest_wal(members: Sequence[NodeFacts], transport: Transport) -> tuple[NodeFacts, int, str]:
-    """Return the member whose WAL begins first, that index, and its oldest segment. Raises FormatError, RemoteError."""
-    by_name, wals = {node.name: node for node in members}, []
-    listings = look_at([node.host for node in members], lambda host: wal_files(by_name[host.name], transport))
-    for name, files in listings.items():
-        if isinstance(files, RemoteError):
-            raise files
-        first = wal.first_index(posixpath.basename(each.path) for each in files)
-        wals.append((by_name[name], first, files[0].path))
-    return min(wals, key=lambda each: each[1])
+@dataclass(frozen=True)
+class _Segment:
+    """A member's WAL segment, and the index of its first entry."""
+
+    node: NodeFacts
+    path: str
+    first: int
+
+
+def _oldest_segment(node: NodeFacts, transport: Transport) -> _Segment:
+    """Return the segment with which a member's WAL begins. Raises FormatError or RemoteError."""
+    paths = [file.path for file in wal_files(node, transport)]
+    first = wal.first_index(map(posixpath.basename, paths))
+    return _Segment(node, paths[0], first)
+
+
+def _start_of_longest_wal(members: Sequence[NodeFacts], transport: Transport) -> _Segment | None:
+    """Return the oldest segment of all members; None if one member's WAL cannot be listed."""
+    by_name = {node.name: node for node in members}
+    found = look_at([node.host for node in members], lambda host: _oldest_segment(by_name[host.name], transport))
+    segments = [each for each in found.values() if isinstance(each, _Segment)]
+    if len(segments) < len(members):
+        return None
+    return min(segments, key=lambda segment: segment.first)
 
 
 def history_reach(survey: Survey, transport: Transport, latest: Catalogue) -> HistoryReach | None:
@@ -54,18 +68,20 @@ def history_reach(survey: Survey, transport: Transport, latest: Catalogue) -> Hi
     newest, members = latest.newest, [node for node in survey.healthy if node.has_member]
     if newest is None or not newest.first.index or not members:
         return None
+    start = _start_of_longest_wal(members, transport)
+    if start is None:
+        return None
     try:
-        node, first, path = _longest_wal(members, transport)
-        created, closed = NodeReader(node.host, transport).read(file_times(path))
+        created, closed = NodeReader(start.node.host, transport).read(file_times(start.path))
     except (FormatError, RemoteError):
         return None
-    since = closed if first else created or closed  # a segment that follows another is created in advance
-    status, snapshot = node.serves, newest.first
+    since = closed if start.first else created or closed  # a segment that follows another is created in advance
+    status, snapshot = start.node.serves, newest.first
     assert status is not None
     # Each entry makes at most one revision. The snapshot may be newer than the survey.
     older = snapshot.revision is not None and snapshot.revision < status.revision
     is_new = older and status.revision - (snapshot.revision or 0) > status.commit - snapshot.index
-    if is_new or snapshot.index < first - 1:
+    if is_new or snapshot.index < start.first - 1:
         return HistoryReach("", 0, since, is_new)
     # After a recovery, only the latest snapshot is known to be of the new history.
     recovered = any(each.keeps for each in survey.nodes)

@@ -18,7 +18,7 @@ def wal_from(index):
     return f"64 /var/lib/etcd/member/wal/{1:016x}-{index:016x}.wal\n"
 
 
-def fleet(*listings):
+def transport_with(*listings):
     """Return a transport to three members. Member N closed its first segment at N * 1000 s."""
     return FakeTransport(
         {f"etcd{n}": {"member-files": each, "file-times": f"1 {n * 1000}"} for n, each in enumerate(listings, 1)}
@@ -31,7 +31,8 @@ def reach(transport):
 
 
 def test_the_members_are_listed_in_parallel_and_the_longest_wal_counts(monkeypatch):
-    transport, everybody = fleet(wal_from(300), wal_from(100), wal_from(200)), threading.Barrier(3)
+    transport = transport_with(wal_from(300), wal_from(100), wal_from(200))
+    everybody = threading.Barrier(3)
     answer = transport.batch
 
     def batch(host, commands):
@@ -43,6 +44,6 @@ def test_the_members_are_listed_in_parallel_and_the_longest_wal_counts(monkeypat
     assert reach(transport) == HistoryReach("", 0, 2000)
 
 
-@pytest.mark.parametrize("listing", [failed(1, "no such directory"), ""], ids=["cannot be listed", "has no segment"])
-def test_the_reach_is_unknown_if_one_wal_is(listing):
-    assert reach(fleet(wal_from(300), listing, wal_from(200))) is None
+@pytest.mark.parametrize("answer", [failed(1, "no such directory"), ""], ids=["cannot be listed", "has no segment"])
+def test_the_reach_is_unknown_without_the_segments_of_every_member(answer):
+    assert reach(transport_with(wal_from(300), answer, wal_from(200))) is None
