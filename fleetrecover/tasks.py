@@ -21,6 +21,7 @@ from fleetrecover.cli.context import settings
 from fleetrecover.errors import Degraded, InputError, QuorumLost, UsageError
 from fleetrecover.language import _, speak, told
 from fleetrecover.remote.fab import as_task, given_options, is_dry, list_tasks_in_order, prompted_secrets
+from fleetrecover.report._advice import with_inventory
 
 Text = str | None
 
@@ -32,7 +33,7 @@ def program(inventory: Text, *words: str, then: str = "") -> None:
         front.append("--verbose")  # prints each step's commands
     code = root.run([*front, *words])
     if then and code in (0, Degraded.code, QuorumLost.code):
-        print(told(_("next: `fab {task}`", task=then)), file=sys.stderr)
+        print(with_inventory(told(_("next: `fab {task}`", task=then)), inventory), file=sys.stderr)
     if code:
         raise SystemExit(code)
 

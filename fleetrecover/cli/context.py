@@ -90,6 +90,7 @@ class GlobalOptions:
             from fleetrecover.report.terminal import SafeConsole
 
             self._consoles[stderr] = SafeConsole.on(stderr=stderr, colours=not self.no_color)
+        self._consoles[stderr].inventory = self.inventory  # each `fab` task of one process has its own
         console: Console = self._consoles[stderr]
         return console
 

@@ -18,6 +18,8 @@ from rich.markup import escape
 from fleetrecover.language import Translated, formatted, joined, told
 from fleetrecover.language.layout import tabled, wide, wide_lines
 from fleetrecover.language.message import with_line_breaks
+from fleetrecover.report._advice import with_inventory
+from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.util.text import visible
 
 GAP = "  "
@@ -113,7 +115,10 @@ def prose(
     `sign` is a substring of `first` and the style for that substring alone.
     """
     first = told(first)
-    lines = terminal_lines(text, out.width, first, then) if out.is_terminal else [visible(first + told(text))]
+    text = told(with_line_breaks(text) if out.is_terminal else text)
+    if isinstance(out, SafeConsole):
+        text = with_inventory(text, out.inventory)
+    lines = terminal_lines(Translated(text), out.width, first, then) if out.is_terminal else [visible(first + text)]
     for at, line in enumerate(lines):
         # Rich's escape doubles a trailing backslash in case a tag follows, which would change a continued command.
         shown = f"[{style}]{escape(line)}[/]" if style else escape(f"{line} ")[:-1]

@@ -8,6 +8,7 @@ import signal
 import subprocess
 import sys
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any, Self
 
 from rich.console import Console
@@ -24,6 +25,9 @@ PLAIN_WIDTH = 160
 
 class SafeConsole(Console):
     """A Rich console that applies markup but escapes control characters."""
+
+    inventory: Path | None = None
+    """The `--inventory` that was typed, which advised commands repeat."""
 
     @classmethod
     def on(cls, *, stderr: bool, colours: bool = True) -> Self:

@@ -215,3 +215,31 @@ def test_an_account_that_sudo_refuses_is_told_what_it_may_not_use(newcomer):
     said = " ".join(refused.text.split())
     assert (refused.code, "may not use `docker`" in said, "sudo failed" in said) == (3, True, True)
     assert not (operator.home / "hosts.toml").exists()
+
+
+def test_advised_commands_keep_a_typed_inventory_beside_that_of_another_cluster(newcomer, tmp_path):
+    lab, _ = newcomer(3)
+    password = secrets.token_hex(12)
+    only_passwords(lab, password)
+    written = lab.client().fill("/before/", 10)
+    workstation = Workstation(tmp_path / "home", password, lab)
+    assert workstation.type(f"fleetrecover init --from ops@{lab.hosts[0].address} -o 'my prod.toml'").code == 0
+    # The same name lets the workstation confirm. The host does not exist.
+    cluster = tomllib.loads((workstation.home / "my prod.toml").read_text())["cluster"]
+    other = f'cluster = "{cluster}"\n[[hosts]]\nname = "other"\naddress = "127.0.0.1"\nport = 1\n'
+    (workstation.home / "hosts.toml").write_text(other)
+    assert lab.client().verify(written, "etcd1").whole
+    for name in ("etcd2", "etcd3"):
+        lab.shell(name, "docker kill etcd")
+        lab.wipe(name)
+    lab.shell("etcd1", "docker kill etcd")
+
+    def follow(screen, start):
+        return workstation.type(next(line for line in commands_in(screen.text) if line.startswith(start)))
+
+    diagnosed = workstation.type("fleetrecover diagnose --inventory 'my prod.toml'")
+    recovered = follow(diagnosed, "fleetrecover recover")
+    assert recovered.code == 0, recovered.text
+    assert follow(recovered, "fleetrecover report").code == 0
+    assert follow(recovered, "fleetrecover clean").code == 0
+    assert lab.client().verify(written, "etcd3").whole

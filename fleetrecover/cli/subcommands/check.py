@@ -69,6 +69,7 @@ def _many(directory: Path, prometheus: Path | None) -> int:
     from fleetrecover.report.metrics import Metrics
 
     metrics = Metrics()
+    settings.inventory = None  # advice about one of these clusters must not name another inventory
     credentials = settings.credentials  # shared, so that a wrong password is not tried on every cluster
     rows = check_many(directory, lambda fleet: transport_to(fleet, credentials), metrics.add)
     for row in rows:
