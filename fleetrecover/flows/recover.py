@@ -92,7 +92,8 @@ class _Recover(Flow[Planned, RecoveryReport]):
         # A plan that was confirmed or saved keeps its run id, because its paths and its bump follow from that.
         earlier = agreed or self.saved
         run = earlier.run if earlier else None
-        survey, diagnosis, plan = look(self.env, self.options, run=run)
+        options = replace(self.options, confirmed_survivor=self._confirmed_survivor(agreed))
+        survey, diagnosis, plan = look(self.env, options, run=run)
         if plan is None:
             if agreed is None:
                 drop_dead_holds(self.env, survey)
@@ -104,6 +105,12 @@ class _Recover(Flow[Planned, RecoveryReport]):
             if self.saved.keep_revision and plan.revision == RevisionChange(RevisionAction.KEEP):
                 self.env.events.note(SAVED_WITHOUT_BUMP)
         return Observation(survey, plan.run, (diagnosis, plan))
+
+    def _confirmed_survivor(self, agreed: Observation[Planned] | None) -> str | None:
+        if agreed is not None:
+            __, plan = agreed.plan
+            return plan.survivor
+        return self.saved.survivor if self.saved is not None else None
 
     def list_losses(self, seen: Observation[Planned]) -> Losses | None:
         diagnosis, plan = seen.plan

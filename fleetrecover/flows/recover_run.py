@@ -416,7 +416,7 @@ class RecoveryRun:
             reconnect = self._driver(self._attempt.survey).reconnect
             self.env.memory.awaited = {step.node: reconnect for step in plan.steps if step.node not in self.failures}
         try:
-            return self._look(options, plan.run, {})
+            return self._look(replace(options, confirmed_survivor=plan.survivor), plan.run, {})
         except (Undetermined, Refused) as error:
             raise StoppedPartWay(
                 _(

@@ -6,7 +6,7 @@ A step runs only if everything before it in the plan is done, so this is as safe
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from shlex import quote
 from typing import Any
 
@@ -66,7 +66,8 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
     def look(
         self, agreed: Observation[tuple[Diagnosis, Plan]] | None
     ) -> Observation[tuple[Diagnosis, Plan]] | NothingToDo[tuple[StepResult, ...]]:
-        survey, diagnosis, plan = look(self.means, self.wish, run=agreed.run if agreed else None)
+        as_confirmed = replace(self.wish, confirmed_survivor=agreed.plan[1].survivor) if agreed else self.wish
+        survey, diagnosis, plan = look(self.means, as_confirmed, run=agreed.run if agreed else None)
         if plan is None:
             if agreed is not None:
                 raise Refused(CHANGED, hint=_("run the same command again"))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import json
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -34,6 +34,7 @@ class SavedPlan:
     keep_revision: bool = False  # made with --keep-revision, or by a version that never raised the revision
     always_learners: bool = False  # made by a version that added every member as a learner
     bump: int = 0  # by how much it raises the revision
+    survivor: str | None = field(default=None, kw_only=True, compare=False)  # the fingerprint covers it
 
 
 FIRST_FORMAT = frozenset(
@@ -65,10 +66,14 @@ def read_plan(path: Path) -> SavedPlan:
     run, found = values.get("run"), values.get("fingerprint")
     if not isinstance(run, str) or not isinstance(found, str):
         raise InputError(_("{path}: not a saved plan: it has no run or no fingerprint", path=path), hint=again)
+    choice = values.get("survivor")
+    survivor = choice.get("name") if isinstance(choice, dict) else None
     if values.keys() == FIRST_FORMAT:
         # reset was the only method for a lost quorum
         only = "reset" if values["remedy"] == "reset" else ""
-        return SavedPlan(run, found, only, first_format=True, keep_revision=True, always_learners=True)
+        return SavedPlan(
+            run, found, only, first_format=True, keep_revision=True, always_learners=True, survivor=survivor
+        )
     if values.get("digest") != digest(values):
         raise Refused(
             _(
@@ -92,4 +97,5 @@ def read_plan(path: Path) -> SavedPlan:
         keep_revision=keep,
         always_learners=earlier,
         bump=bump if isinstance(bump, int) else 0,
+        survivor=survivor,
     )

@@ -19,7 +19,7 @@ Logs cannot reveal a smaller rollback, a wiped disk that a later leader has refi
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from fleetrecover.cluster.logs import has_no_writes, is_bootstrap_only
 from fleetrecover.cluster.members import quorum
@@ -50,6 +50,7 @@ class Candidate:
     revision: int | None = None
     salvaged: bool = False  # its files are damaged, and its log is that of its pair
     unverified: bool = False  # its database may lack writes that it has applied
+    confirmed: bool = field(default=False, kw_only=True)  # the operator has confirmed a plan with this survivor
 
     @property
     def rank(self) -> tuple[int, int, int]:

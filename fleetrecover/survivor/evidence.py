@@ -13,7 +13,7 @@ from fleetrecover.cluster.leaders import leads_without_wal
 from fleetrecover.cluster.members import ClusterMember, members_of, members_of_list, quorum, voting
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.replica import Replica, without_database
-from fleetrecover.cluster.runs import runs_of
+from fleetrecover.cluster.runs import find_open_run, runs_of
 from fleetrecover.facts import NodeFacts, RunManifest, Survey
 from fleetrecover.language import _, formatted, joined
 from fleetrecover.survivor.candidates import Candidate, Disqualified, rank
@@ -136,6 +136,7 @@ def _came_in_after(node: NodeFacts, run: str, survivor: str) -> bool:
 def candidates_of(survey: Survey, wish: RecoverOptions) -> tuple[Candidate, ...]:
     """Return a candidate for each node that has a readable log and was not declared dead."""
     dead = resolved(survey, wish).dead
+    confirmed = _confirmed_survivor(survey, wish)
     found = []
     for node in survey.nodes:
         if node.log is None or node.name in dead:
@@ -171,10 +172,28 @@ def candidates_of(survey: Survey, wish: RecoverOptions) -> tuple[Candidate, ...]
         if node.pair is not None and node.pair.doubt:
             notes.append(formatted("{}: {}", node.name, node.pair.doubt))
         candidate = Candidate(
-            node.name, node.log, not notes, joined("; ", notes), usable=not lost, revision=replica.db_revision
+            node.name,
+            node.log,
+            honest=not notes,
+            note=joined("; ", notes),
+            usable=not lost,
+            revision=replica.db_revision,
+            salvaged=node.pair is not None,
+            unverified=bool(node.database_doubt),
+            confirmed=node.name == confirmed,
         )
-        found.append(replace(candidate, salvaged=node.pair is not None, unverified=bool(node.database_doubt)))
+        found.append(candidate)
     return tuple(found)
+
+
+def _confirmed_survivor(survey: Survey, options: RecoverOptions) -> str | None:
+    """Return the survivor of the confirmed plan, or else that of the open run. With `--survivor`, neither counts."""
+    if options.survivor is not None:
+        return None
+    if options.confirmed_survivor is not None:
+        return options.confirmed_survivor
+    run = find_open_run(survey)
+    return run.survivor if run is not None and run.kind == Remedy.RESET else None
 
 
 def known_members(survey: Survey, candidates: Sequence[Candidate]) -> tuple[ClusterMember, ...]:

@@ -11,6 +11,7 @@ import pytest
 from fleetrecover.lab import Lab
 from tests.e2e.conftest import Fleet
 from tests.e2e.test_undo import until
+from tests.e2e.test_versions import lead
 from tests.e2e.tool import Tool, original_containers
 
 pytestmark = pytest.mark.lab
@@ -141,3 +142,26 @@ def member_of(tool: Tool, directory: Path) -> str:
     found = tool.run("inspect", str(directory), "--json")
     assert found.code == 0, found.err
     return str(found.document["log"]["nodeId"])
+
+
+@pytest.mark.parametrize("method", ["reseed", pytest.param("reset", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("stop", ["graceful", pytest.param("killed", marks=pytest.mark.slow)])
+def test_equal_wals_keep_their_survivor_whatever_the_fence_flushes(fleet: Fleet, method: str, stop: str) -> None:
+    """With pre-vote, a member without a leader writes nothing. Its last commit index reaches the WAL only at a graceful stop."""
+    lab, tool = fleet(4, "3.5.30")
+    lead(lab, "etcd4")
+    lab.power_off("etcd3")  # now each write reaches both WALs before its commit index does
+    client = lab.client()
+    keys = client.fill("/before/", 20, host="etcd4")
+    assert all(client.verify(keys, name).whole for name in ("etcd1", "etcd2"))
+    lab.power_off("etcd4")
+    if stop == "graceful":  # etcd2 is ahead by its commit index, until the fence stops etcd1
+        survivor = "etcd2"
+        lab.shell(survivor, "docker stop -t 60 etcd")
+    else:  # they are level, until the fence stops etcd2
+        survivor = "etcd1"
+        lab.shell(survivor, "docker kill etcd")
+    done = tool.recover(lab.name, "--dead", "etcd3,etcd4", "--method", method).document
+    assert (done["survivor"]["name"], done["survivor"]["overridden"]) == (survivor, False)
+    assert done["survivor"]["ranking"][0] != survivor, "the final commit indexes favour the other member"
+    assert all(client.verify(keys, name).whole for name in ("etcd1", "etcd2"))

@@ -47,6 +47,22 @@ def test_a_tie_goes_to_the_higher_commit_index_then_to_the_first_host() -> None:
     assert chosen(logs).survivor == "etcd2"
 
 
+@pytest.mark.parametrize(
+    ("entries", "flaws", "survivor"),
+    [
+        (9, {}, "etcd2"),
+        (8, {}, "etcd1"),
+        (9, {"unverified": True}, "etcd1"),
+        (9, {"salvaged": True}, "etcd1"),
+        (9, {"usable": False}, "etcd1"),
+    ],
+)
+def test_a_confirmed_survivor_wins_only_against_a_higher_commit_index(entries, flaws, survivor) -> None:
+    confirmed = candidate(log(2, [(1, entries)], commit=7), confirmed=True, **flaws)
+    choice = chosen([candidate(log(1, [(1, 9)], commit=9)), confirmed])
+    assert (choice.survivor, choice.overridden, choice.loses) == (survivor, False, "")
+
+
 @pytest.mark.parametrize(("voters", "needed"), [(1, 1), (2, 1), (3, 2), (4, 2), (5, 3)])
 def test_the_required_number_of_wals_proves_completeness_and_one_fewer_does_not(voters: int, needed: int) -> None:
     everyone = tuple(range(1, voters + 1))
