@@ -210,9 +210,7 @@ def visible_damage(log: Log | str | None, db: DbFacts | str | None, received: Co
         rebuilds_itself = not log.snapshot.index and not log.restored_at  # etcd replays the WAL from entry 1
         return "" if rebuilds_itself else _("database is missing")
     start = log.snapshot.index
-    if (
-        version_numbers(db.storage_version) >= WITHOUT_SNAP
-    ):  # it starts from the last record, even if that .snap is lost
+    if version_numbers(db.version) >= WITHOUT_SNAP:  # it starts from the last record, even if that .snap is lost
         start = max([start, *(record.index for record in log.snapshot_records if record.index <= log.commit)])
     if db.consistent_index < start and start not in received:
         return _(

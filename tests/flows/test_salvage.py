@@ -28,7 +28,7 @@ from fleetrecover.commands.salvage import intact_rows
 from fleetrecover.errors import CommandFailed, FormatError, InputError
 from fleetrecover.etcd import bbolt, integrity, local, snapshot
 from fleetrecover.etcd.pair import BaseKind
-from fleetrecover.etcd.salvage import LogFiles, database_damage
+from fleetrecover.etcd.salvage import LogFiles, database_damage, visible_damage
 from fleetrecover.etcd.seed import MARGIN, Seed
 from fleetrecover.facts import NodeFacts, Restored, RunDir, RunManifest, Survey
 from fleetrecover.flows import salvage
@@ -771,3 +771,19 @@ def test_a_database_behind_the_wals_last_snapshot_record_is_damaged_on_37(pasts,
     node = hosts.examine()
     assert node.log is not None and "behind its .snap" in node.damage
     assert hosts.served(node, "3.7.1") == past.state
+
+
+@pytest.mark.parametrize(
+    ("storage", "cluster", "is_damaged"),
+    [("3.7.0", "3.7.0", True), ("", "3.7.0", True), ("", "3.6.0", False), ("3.6.0", "3.6.0", False)],
+)
+def test_the_cluster_version_identifies_37_until_the_storage_version_is_written(
+    pasts, hosts, storage, cluster, is_damaged
+):
+    """etcd writes its storage version only some seconds after its first start."""
+    hosts.add(pasts(), damage.newest_snap_emptied)
+    node = hosts.surveyed().node("n1")
+    behind = replace(
+        node.db, consistent_index=node.log.snapshot.index, storage_version=storage, cluster_version=cluster
+    )
+    assert ("behind its .snap" in visible_damage(node.log, behind)) is is_damaged
