@@ -140,8 +140,8 @@ def choose_survivor(
     lost_data_hosts = {lapse.host for lapse in data_lost}
     evidence = [replace(each, honest=False) if each.host in lost_data_hosts else each for each in voting]
     eligible = [candidate for candidate in evidence if is_voter(candidate)]
-    # Of equal logs, a verified database comes first, then an intact member, then the confirmed survivor. The commit
-    # index must not overrule that one: it rises when a stopping etcd flushes it, and a recovery commits the whole log anyway.
+    # Of equal logs, a verified database comes first, then an intact member, then the confirmed survivor.
+    # The commit index comes last, because stopping etcd can raise it. That is safe: a recovery commits the whole log.
     # See test_equal_wals_keep_their_survivor_whatever_the_fence_flushes.
     eligible.sort(key=lambda each: (each.end, not each.unverified, not each.salvaged, each.confirmed), reverse=True)
     # A log that has lost data or lacks a committed entry is the last resort. The sort is stable, so ranks are kept.
