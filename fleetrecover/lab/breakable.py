@@ -19,7 +19,7 @@ class Breakable(Hosts):
     # --- breaking ---
 
     def power_off(self, *names: str) -> None:
-        """A power cut on these hosts, all at once: every process dies, and each disk loses what was not flushed."""
+        """A power cut on these hosts, all at once: no connection is closed, and each disk loses what was not flushed."""
         with self._lock():
             host.power_off(self._state, [self._spec(name) for name in names])
 

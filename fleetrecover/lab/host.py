@@ -318,7 +318,7 @@ def greets(address: str) -> bool:
 
 
 def power_off(state: LabState, specs: Sequence[HostSpec]) -> None:
-    """Cut the power of all of them at once. Every process dies, and each disk loses what was not flushed.
+    """Cut the power of all of them at once. The links drop, every process dies, and each disk loses what was not flushed.
 
     Raises LabError, before any change, if a host's disk is not its own image.
     """
@@ -328,13 +328,15 @@ def power_off(state: LabState, specs: Sequence[HostSpec]) -> None:
         for now in running:
             # A mount namespace that ends unmounts its overlays, which flushes the disk. This keeps it until the shutdown.
             opened.enter_context(Path(f"/proc/{now.pid}/ns/mnt").open("rb"))
+        # The kernel closes the connections of a process that it kills. The peers of a dead machine never see that.
+        for spec in specs:
+            system.delete_link(state.veth(spec))
         # The kernel kills every other process of a host with its first.
         system.kill_and_wait(now.pid for now in running if now.pid is not None)
         for disk in disks:
             fcntl.ioctl(disk, _EXT4_IOC_SHUTDOWN, _NO_LOG_FLUSH)
     for spec in specs:
         (state.host_directory(spec) / "init.pid").unlink(missing_ok=True)
-        system.delete_link(state.veth(spec))
         system.remove_cgroups(f"{state.cgroup}/{spec.name}")
     for now in running:
         _remount_disk(now)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import socket
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
@@ -98,6 +99,15 @@ class TestBreaking:
         healthy.wait_healthy()
         for one in healthy.hosts:
             assert client.verify(acknowledged, one.name).whole
+
+    def test_a_power_cut_closes_no_connection(self, healthy: Lab) -> None:
+        with socket.create_connection((healthy.host("etcd1").address, 22)) as connection:
+            assert connection.recv(4096).startswith(b"SSH-")
+            healthy.power_off("etcd1")
+            connection.setblocking(False)
+            with pytest.raises(BlockingIOError):  # a closed connection reads as empty, or is reset
+                connection.recv(1)
+        healthy.power_on("etcd1")
 
     @pytest.mark.slow
     def test_the_minority_notices_a_cut_cable(self, lab: Lab) -> None:
