@@ -14,6 +14,7 @@ from typing import Any
 
 from fleetrecover.commands import (
     _hosts,
+    _leases,
     _peer_port,
     _stops,
     activity,
@@ -191,6 +192,7 @@ def every_probe() -> Iterator[tuple[str, Probe[Any]]]:
         search,
         rancher,
         _hosts,
+        _leases,
         _peer_port,
         _stops,
     ):

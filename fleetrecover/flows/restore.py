@@ -18,7 +18,9 @@ from fleetrecover.errors import (
     Refused,
     StoppedPartWay,
 )
+from fleetrecover.etcd._leases import LeasedKeys
 from fleetrecover.facts import Survey
+from fleetrecover.flows._locks import leased_keys_in
 from fleetrecover.flows.losses import losses_of_restore
 from fleetrecover.flows.restore_planner import RestoreEnvironment, RestoreOptions, RestorePlanner
 from fleetrecover.flows.restore_run import RestoreReport, RestoreRun
@@ -43,7 +45,7 @@ def preview(means: RestoreEnvironment, wanted: RestoreOptions) -> tuple[Survey, 
     with scratch() as directory:
         flow = _Restore(means, RestorePlanner(means, replace(wanted, replace_living=True), directory))
         seen = flow.look(None)
-        plan = replace(seen.plan, lost_objects=flow.list_losses(seen))
+        plan = replace(seen.plan, lost_objects=flow.list_losses(seen), leased=flow.list_leased())
     if seen.survey.healthy and not (wanted.replace_living or plan.resumed):
         plan = replace(plan, notes=(*plan.notes, _("the cluster is available, so the restore needs --replace-living")))
     return seen.survey, plan
@@ -67,7 +69,11 @@ class _Restore(Flow[RestorePlan, RestoreReport]):
         return losses_of_restore(seen.survey, self.means.transport, seen.plan.chosen.name, self.planner.file.path)
 
     def confirm(self, seen: Observation[RestorePlan]) -> None:
-        self.means.confirm(seen.survey, replace(seen.plan, lost_objects=seen.losses))
+        self.means.confirm(seen.survey, replace(seen.plan, lost_objects=seen.losses, leased=self.list_leased()))
+
+    def list_leased(self) -> LeasedKeys | None:
+        """Return the snapshot's leased keys; None if a resumed restore no longer needs the file."""
+        return leased_keys_in(self.planner.file.path) if self.planner.file is not None else None
 
     def compare(self, agreed: Observation[RestorePlan], fresh: Observation[RestorePlan]) -> None:
         if r.fingerprint(fresh.survey, fresh.plan) != r.fingerprint(agreed.survey, agreed.plan):

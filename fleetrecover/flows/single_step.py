@@ -18,6 +18,7 @@ from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.suggestions import Rerun, recover_from
 from fleetrecover.errors import FleetRecoverError, InputError, Refused, StoppedPartWay, UsageError
 from fleetrecover.facts import RESEED, Survey
+from fleetrecover.flows._locks import with_leased_keys
 from fleetrecover.flows.observe import RecoverEnvironment, look, look_after_stop
 from fleetrecover.flows.session import CHANGED, Environment, Flow, NothingToDo, Observation, RunHandle, carry_out
 from fleetrecover.language import _, formatted
@@ -97,7 +98,10 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
         return Observation(survey, plan.run, (diagnosis, plan))
 
     def confirm(self, seen: Observation[tuple[Diagnosis, Plan]]) -> None:
-        self.means.confirm(seen.survey, *seen.plan)
+        diagnosis, plan = seen.plan
+        if not plan.resumed:  # only the first task shows the summary
+            plan = with_leased_keys(plan, seen.survey, self.means.transport)
+        self.means.confirm(seen.survey, diagnosis, plan)
 
     def compare(self, agreed: Observation[tuple[Diagnosis, Plan]], fresh: Observation[tuple[Diagnosis, Plan]]) -> None:
         if fingerprint(fresh.survey, fresh.plan[1]) != fingerprint(agreed.survey, agreed.plan[1]):

@@ -8,6 +8,7 @@ from enum import Enum, StrEnum, auto
 
 from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.options import Remedy
+from fleetrecover.etcd._leases import LeasedKeys
 from fleetrecover.steps import Stage, Step
 
 
@@ -74,6 +75,7 @@ class Plan:
     left_out_reasons: Mapping[str, LeftOutReason] = field(default_factory=dict)
     lost_objects: Losses | None = None  # set for the prompt only
     revision: RevisionChange | None = None  # None unless the run rebuilds the cluster from a survivor
+    leased: LeasedKeys | None = field(default=None, kw_only=True)  # set for the prompt only
     given_up: tuple[str, ...] = field(default=(), kw_only=True)  # the hosts of the sides that `--survivor` gives up
     exact: bool = field(default=False, kw_only=True)  # set for the prompt only: the run never deviates from it
     second_cluster: tuple[str, ...] = field(default=(), kw_only=True)  # those left outside, if they could form a quorum

@@ -11,6 +11,7 @@ from fleetrecover.cluster.members import ClusterMember, host_of_url, peer_endpoi
 from fleetrecover.cluster.runs import ActiveRun as RunUnderWay
 from fleetrecover.commands.kubernetes import EncryptionKeys
 from fleetrecover.commands.restore import RestoreState, RestoreTool
+from fleetrecover.etcd._leases import LeasedKeys
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import RESTORE, Definition, LiveMember, NodeFacts, Survey
 from fleetrecover.steps import SendSnapshot, Stage, Step
@@ -102,6 +103,7 @@ class RestorePlan:
     resumed: bool = False
     lost_objects: Losses | None = None  # set for the prompt only
     dropped: tuple[str, ...] = ()  # the members that have no host in the inventory, and will be members no more
+    leased: LeasedKeys | None = field(default=None, kw_only=True)  # set for the prompt only
     unable: tuple[str, ...] = field(default=(), kw_only=True)  # as in `Plan`
     second_cluster: tuple[str, ...] = field(default=(), kw_only=True)  # as in `Plan`
     dead: tuple[str, ...] = field(default=(), kw_only=True)  # the hosts that were declared dead

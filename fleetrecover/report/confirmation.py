@@ -15,6 +15,7 @@ from fleetrecover.language import _, counted, formatted, joined, term
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.restore_inputs import ChosenSnapshot, RestorePlan
 from fleetrecover.planning.undo import UndoPlan
+from fleetrecover.report._locks import lock_rows
 from fleetrecover.report.data_loss import data_loss
 from fleetrecover.report.losses import prompt_rows
 from fleetrecover.report.overview import COLOURS, print_labelled
@@ -66,7 +67,7 @@ def consequences(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> list[tuple
     """Return the labelled lines of the summary."""
     return [
         (_("Data loss"), data_loss(survey, diagnosis)),
-        *((label, [text]) for label, text in prompt_rows(plan.lost_objects)),
+        *((label, [text]) for label, text in (*prompt_rows(plan.lost_objects), *lock_rows(plan.leased))),
         *([("Revision", [revision_summary(plan.revision)])] if plan.revision is not None else []),
         (_("Downtime"), [downtime(survey, plan)]),
         *_salvage(survey, plan),
@@ -205,6 +206,7 @@ def restore_word(survey: Survey, plan: RestorePlan) -> tuple[tuple[str, str], ..
             lost + (_(" (at least {revisions})", revisions=counted(behind, "revision")) if behind > 0 else ""),
         ),
         *prompt_rows(plan.lost_objects),
+        *lock_rows(plan.leased),
         (_("Downtime"), downtime(survey, plan)),
         *((_("Changes"), text) for text in _installations(survey, plan)),
         *([(_("On failure"), _LEAVES_OUT)] if _has_other_hosts(survey, plan) else []),

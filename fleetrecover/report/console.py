@@ -25,6 +25,7 @@ from fleetrecover.model import Fleet
 from fleetrecover.planning.conclusion import Conclusion, blocked_by, blocking_cause, non_voters, what_next
 from fleetrecover.planning.plan import Plan
 from fleetrecover.records.results import RecoveryReport, StepResult
+from fleetrecover.report._locks import print_leased
 from fleetrecover.report.advice import advice_for, without_recover
 from fleetrecover.report.confirmation import left_out_rows
 from fleetrecover.report.data_loss import after_recovery
@@ -211,6 +212,7 @@ def print_plan_notes(out: Console, plan: Plan) -> None:
     for note in plan.notes:
         prose(out, _("Note: {note}", note=note))
     print_all(out, plan.lost_objects)
+    print_leased(out, plan.leased)
 
 
 def print_nothing_to_do(out: Console, survey: Survey, diagnosis: Diagnosis) -> None:
@@ -365,7 +367,7 @@ def print_follow_up(out: Console, run: str, *, backups: bool, complete: bool = T
         prose(out, padded(_("Delete backups:"), 17) + clean, then=" " * 17)
     if remaining:
         out.print()
-        prose(out, with_line_breaks(remaining), then="", style="bold yellow")
+        prose(out, with_line_breaks(remaining), then="")
 
 
 def print_verification(out: Console, verification: Verification, *, whole: bool, dead: Sequence[str] = ()) -> None:

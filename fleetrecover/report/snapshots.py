@@ -11,6 +11,7 @@ from rich.console import Console
 from fleetrecover.language import _, counted, joined, term
 from fleetrecover.planning.left_out import second_cluster_warning
 from fleetrecover.records.documents import SCHEMA, checks_document, losses_field, stages_document
+from fleetrecover.report._locks import print_leased
 from fleetrecover.report.confirmation import restore_word
 from fleetrecover.report.console import print_follow_up, print_lines, print_stages, print_times, print_verification
 from fleetrecover.report.fit import Cut, fitting
@@ -265,6 +266,7 @@ def print_restore_plan(out: Console, survey: Survey, plan: RestorePlan, *, comma
             prose(to, _("Note: {note}", note=note), first=" ")
         if commands:
             print_all(to, plan.lost_objects)
+            print_leased(to, plan.leased)
         print_lines(to, restore_word(survey, plan))
 
     fitting(out, show, iter(()) if commands else iter((Cut(steps=True),)))

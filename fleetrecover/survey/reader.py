@@ -301,6 +301,7 @@ DATA = (
     "ranges",
     "file-part",
     "tree-check",
+    "leased-keys",
     "seed-contents",
     "seed-send",
     "server-configuration",

@@ -14,6 +14,7 @@ from typing import Any
 
 from fleetrecover.commands import (
     _hosts,
+    _leases,
     _peer_port,
     _stops,
     actions,
@@ -214,6 +215,7 @@ def _evidence() -> Iterator[Made]:
     yield "leads_nowhere", _hosts.leads_nowhere("10.0.0.9", 2380)
     service = replace(make_container(1, 3), state="exited", spec=UnitSpec("etcd", ("etcd",), user=SHELL_ODD))
     yield "missing_user", _hosts.missing_user(service)
+    yield "leased_keys", _leases.leased_keys("/var/lib/etcd/member/snap/db", 4096, 1 << 20)
     yield "listen", _peer_port.listen(2380, 2)
     yield "foreign_files", symptoms.foreign_files("etcd", [SHELL_ODD], ["/key.pem"])
     for odd, wal in (("", ""), (" wal apart", "/fast/wal")):

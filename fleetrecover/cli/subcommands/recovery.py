@@ -208,6 +208,7 @@ def plan(
 def _plan(
     options: RecoverOptions, origin: Path | None = None, output: Path | None = None, memory: ReadCache | None = None
 ) -> None:
+    from fleetrecover.flows._locks import with_leased_keys
     from fleetrecover.flows.losses import losses_of_choice
     from fleetrecover.flows.observe import look
 
@@ -222,6 +223,7 @@ def _plan(
                 made = replace(
                     made, lost_objects=losses_of_choice(found, transport, diagnosis.choice, options.survivor)
                 )
+                made = with_leased_keys(made, found, transport)
     if made is None:
         _print_empty_plan(found, diagnosis)
     else:

@@ -1,0 +1,92 @@
+"""Find the locks that a recovery or a restore hands back to their earlier holders. Read only.
+
+If writes are missing, so may be the end of a lease, and the next holder's key. The earlier holder then finds its own key with
+a new lease, and acts as if nothing had happened. Revoking the leases would not help: it could still win the lock alone.
+A failure to read never blocks a run, and is shown as unknown.
+"""
+
+from __future__ import annotations
+
+import posixpath
+from dataclasses import replace
+from pathlib import Path
+
+from fleetrecover import bounds
+from fleetrecover.commands import probes
+from fleetrecover.commands._leases import leased_keys
+from fleetrecover.commands.salvage import file_part
+from fleetrecover.errors import FleetRecoverError
+from fleetrecover.etcd import snapshot
+from fleetrecover.etcd._leases import LeasedKeys, read_leased_keys, with_requests
+from fleetrecover.etcd.log import Log
+from fleetrecover.etcd.requests import requests_in
+from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.language import _
+from fleetrecover.model import Transport
+from fleetrecover.planning.plan import Plan, RevisionAction
+from fleetrecover.snapshots.transfer import fetch
+from fleetrecover.survey.reader import NodeReader
+from fleetrecover.util.signals import scratch
+
+_COPIED = 64 * bounds.MIB
+"""The largest database that is copied from a host without perl. A larger one would prolong the outage."""
+_WAL_TAILS = (1 << 16, 4 * bounds.MIB)
+"""How many bytes are read from the end of the WAL, at first and at most."""
+
+
+def with_leased_keys(plan: Plan, survey: Survey, transport: Transport) -> Plan:
+    """Return the plan with the survivor's leased keys, if it rebuilds the cluster from data that may lack writes."""
+    change = plan.revision
+    if plan.survivor is None or change is None or change.action is RevisionAction.NONE or change.requested:
+        return plan
+    node = survey.node(plan.survivor)
+    if node.healthy:  # its leases are running already
+        return plan
+    try:
+        found = _of_member(node, transport)
+    except FleetRecoverError as error:
+        found = LeasedKeys(problem=error.message)
+    except OSError as error:
+        found = LeasedKeys(problem=str(error))
+    return replace(plan, leased=found)
+
+
+def leased_keys_in(file: Path) -> LeasedKeys:
+    """Return the leased keys of a snapshot or a database on this machine."""
+    try:
+        with file.open("rb") as handle:
+            return read_leased_keys(snapshot.reader(handle), file.name)
+    except FleetRecoverError as error:
+        return LeasedKeys(problem=error.message)
+    except OSError as error:
+        return LeasedKeys(problem=str(error))
+
+
+def _of_member(node: NodeFacts, transport: Transport) -> LeasedKeys:
+    if node.pair is not None or node.db is None or node.log is None or not node.log_path:
+        return LeasedKeys(problem=_("the data of {node} has to be assembled first", node=node.name))
+    reader, path = NodeReader(node.host, transport), posixpath.join(node.log_path, "snap", "db")
+    found = reader.read(leased_keys(path, node.db.page_size, node.db.size))
+    if found is None and node.db.size > _COPIED:
+        return LeasedKeys(problem=_("{node} has no perl that can read the database", node=node.name))
+    if found is None:
+        with scratch() as directory:
+            fetch(node.host, transport, path, node.db.size, "", directory / "db")
+            found = leased_keys_in(directory / "db")
+    if (node.log.last_write or 0) <= node.db.consistent_index:
+        return found
+    return _with_unapplied(found, reader, node, node.log, node.db.consistent_index)
+
+
+def _with_unapplied(found: LeasedKeys, reader: NodeReader, node: NodeFacts, log: Log, applied: int) -> LeasedKeys:
+    """Add the keys of the WAL entries after the index `applied`, which the recovery keeps."""
+    files = reader.read(probes.member_files(node.log_path or "", node.log_wal or ""))
+    segment = {posixpath.basename(file.path): file.path for file in files}.get(log.tail.segment, "")
+    for size in _WAL_TAILS:
+        start = max(0, log.tail.offset - size) & ~7
+        data = reader.read(file_part(segment, start, log.tail.offset - start))
+        requests = [each for each in requests_in(log.tail.segment, data, log, log.last.index) if each.index > applied]
+        found = with_requests(found, requests)
+        if len(requests) == log.last.index - applied:
+            return found
+    return replace(found, problem=_("{node} has not applied much of its WAL yet", node=node.name))
