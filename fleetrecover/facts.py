@@ -639,6 +639,7 @@ class PodSetup(StrEnum):
     STATIC_POD = "static-pod"
     UNSUPPORTED_ENGINE = "unsupported-engine"  # Docker, in a survey of format 5
     STATEFUL_SET = "statefulset"
+    NOT_A_NODE = "not-a-node"  # neither kubeadm nor RKE has set a kubelet up
 
 
 @dataclass(frozen=True)
@@ -708,6 +709,7 @@ class NodeFacts:
     pod_setup: PodSetup | None = field(default=None, kw_only=True)  # read only if the runtime shows no running etcd
     runs_with_old_ca: bool = field(default=False, kw_only=True)  # its etcd is unhealthy, and older than its CA file
     kubeadm_certificates: tuple[Certificate, ...] = field(default=(), kw_only=True)  # only those that have expired
+    is_control_plane: bool = field(default=False, kw_only=True)  # of kubeadm; read only where etcd is a static pod
     outdated_dependents: tuple[str, ...] = field(default=(), kw_only=True)  # started before a certificate's renewal
     missing_programs: tuple[str, ...] = field(default=(), kw_only=True)  # of `node_programs`; also those that fail
     unknown: tuple[Problem, ...] = field(default=(), kw_only=True)  # other probes that gave no value; `kind` names each

@@ -18,9 +18,10 @@ from fleetrecover.remote import look_at
 
 
 def require_peer_port(driver: Driver, step: s.AddMember) -> None:
-    """Raise CommandFailed if a member is seen not to reach the joiner. A port that cannot be tested passes."""
+    """Raise CommandFailed if a member is seen not to reach the joiner. A port that cannot be tested gets a note."""
     address, port = host_of_url(step.peer_urls[0]), port_of_url(step.peer_urls[0])
     if not _can_test(driver, step, address, port):
+        _note_untested(driver, step, port, _("it is published or forwarded, or has an IPv6 address"))
         return
     members = _member_hosts(driver, step)
     # A firewall that rejects answers like a port on which nothing listens yet, so something has to listen there.
@@ -58,6 +59,22 @@ def require_peer_port(driver: Driver, step: s.AddMember) -> None:
                 node=step.node,
             ),
         )
+    if not all(isinstance(found, list) and "open" in found for found in tried.values()):
+        why = (
+            _("a member could not try it") if listened == [True] else _("openssl is missing, or could not listen there")
+        )
+        _note_untested(driver, step, port, why)
+
+
+def _note_untested(driver: Driver, step: s.AddMember, port: int, reason: str) -> None:
+    driver.events.note(
+        _(
+            "{node}: peer port {port} was not tested ({reason}). If the member does not join, check the firewall",
+            node=step.node,
+            port=port,
+            reason=reason,
+        )
+    )
 
 
 def _is_blocked(answers: Sequence[str]) -> bool:

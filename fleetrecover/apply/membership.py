@@ -27,6 +27,7 @@ from fleetrecover.etcd.etcdctl import parse_member_add
 from fleetrecover.etcd.membership import Member, hex_id
 from fleetrecover.language import _
 from fleetrecover.remote import MEMBER_ADD_POLICY, PROMOTE_POLICY, Policy
+from fleetrecover.runtime import kind_of
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.live import RunningMember
 from fleetrecover.survey.wal import read_remote_log
@@ -342,10 +343,35 @@ def promote(driver: Driver, step: s.Promote) -> str:
             raise
 
     if step.waits:
+        _await_start(driver, step, check)
         _let_load(driver, step.node)
     retry_change(driver, PROMOTE_POLICY, attempt, voting)
     await_voter(driver, step)
     return _("voter {id:x}", id=me.id)
+
+
+def _await_start(driver: Driver, step: s.Promote, check: Callable[[], None]) -> None:
+    """Wait until the kubelet or the unit runs the learner. The leader may remember its temporary instance as caught up."""
+    if kind_of(driver.survey.fleet, driver.host(step.node)) not in ("static-pod", "systemd"):
+        return  # a container engine answers only once the process runs
+
+    def started() -> bool | None:
+        state = instance_state(driver, step.node, step.waits)
+        if state is not None and state.running:
+            return True
+        check()
+        return None
+
+    wait(
+        driver,
+        started,
+        what=_("{member_name} to start", member_name=step.node),
+        timeout=limits.JOINED,
+        host=step.node,
+        interval=limits.POLL_JOIN,
+        longest=limits.POLL_JOIN,
+        describe=lambda: describe_instance(driver, step.node, step.waits),
+    )
 
 
 def _let_load(driver: Driver, node: str) -> None:

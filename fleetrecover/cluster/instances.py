@@ -11,7 +11,15 @@ import re
 from collections.abc import Sequence
 
 from fleetrecover import runtime
-from fleetrecover.cluster.members import ClusterMember, live_seats, member_name, members_of, own_id, peer_address
+from fleetrecover.cluster.members import (
+    ClusterMember,
+    host_of_url,
+    live_seats,
+    member_name,
+    members_of,
+    own_id,
+    peer_address,
+)
 from fleetrecover.commands.evidence import CertificateFiles
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import KEPT_INFIX, Container, Definition, NodeFacts, Role, Survey, set_aside_by
@@ -93,10 +101,26 @@ def derived(
     """Build a definition for a node that has none from `model`, that of host `hostname`. Also return the replaced values."""
 
     def identity(old: str) -> runtime.MemberIdentity:
-        name, address = member_name(seats, node, old, hostname), peer_address(survey, seats, node)
+        address = peer_address(survey, seats, node)
+        name = member_name(seats, node, old, hostname, former=_former_name(survey, address, old))
         return runtime.MemberIdentity(name, address, node.hostname)
 
     return runtime.runtime_of(survey.fleet, node.host).as_member(model, hostname, identity)
+
+
+def _former_name(survey: Survey, address: str, model_name: str) -> str:
+    """Return the name that the installer gave the member at an address, or "". RKE finds a member by its name alone."""
+    configs = [each.config for node in survey.nodes for each in node.theirs if each.config and not each.made_by]
+    names = {
+        host_of_url(url): name for config in configs for name, urls in config.initial_cluster.items() for url in urls
+    }
+    if address in names:
+        return names[address]
+    # RKE's default is etcd-ADDRESS.
+    for other, name in names.items():
+        if name == model_name and other and name.endswith(other):
+            return name.removesuffix(other) + address
+    return ""
 
 
 def model_for(survey: Survey, node: NodeFacts) -> NodeFacts | None:

@@ -157,13 +157,16 @@ def members_of_list(survey: Survey, listed: Iterable[LiveMember]) -> tuple[Clust
     return locate_members(survey, members, frozenset(m.id for m in members if m.learner))
 
 
-def member_name(seats: Iterable[ClusterMember], node: NodeFacts, old: str, hostname: str) -> str:
-    """Return a host's member name: the existing one, else `old` with `hostname` replaced by its own, else the host's
-    name.
+def member_name(seats: Iterable[ClusterMember], node: NodeFacts, old: str, hostname: str, *, former: str = "") -> str:
+    """Return a host's member name: the existing one, else its `former` one, else `old` with `hostname` replaced by its
+    own, else the host's name.
     """
-    for member in seats:
-        if member.host == node.name and member.name:
+    named = [member for member in seats if member.name]
+    for member in named:
+        if member.host == node.name:
             return member.name
+    if former and former not in (old, *(member.name for member in named)):
+        return former
     if hostname and node.hostname and hostname in old:
         return old.replace(hostname, node.hostname)
     return node.name

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
+from fleetrecover.cluster._kubeadm import awaits_join
 from fleetrecover.cluster.alarms import NOSPACE
 from fleetrecover.cluster.instances import model_for, own_container, own_name, wanted_name
 from fleetrecover.cluster.members import host_of_url
@@ -23,6 +24,8 @@ from fleetrecover.runtime import hand_of, kind_of, manual, named_by_unit, runtim
 
 def no_container(survey: Survey, node: NodeFacts, *, needed: bool = True) -> str:
     """Return the advice for a node without an etcd instance. `needed` means that the recovery waits for one."""
+    if awaits_join(survey, node):
+        return ""  # its own finding has the advice
     name = wanted_name(survey.fleet, node)
     advice = (
         _("if it has another name there, set [etcd] unit in the inventory (now {name!r})", name=name)
@@ -67,20 +70,14 @@ def is_rke(survey: Survey) -> bool:
 
 
 def rke_advice(missing: Sequence[str]) -> str:
-    """Return how to bring hosts that are not members back with RKE, which never adds a member for a host that it lists.
-
-    Rancher runs RKE itself, and a node does not show which of the two manages it.
-    """
+    """Return the line that offers RKE's own way back for hosts that are not members, and says where its steps are."""
     return ngettext(
-        "To have Rancher set up {missing} again, delete that node there, then clean and register it. With RKE alone, "
-        "remove {missing} from cluster.yml and run `{rke_up}`, then add it and run that again. RKE starts an empty etcd "
-        "on a host that was not removed first.",
-        "To have Rancher set up {missing} again, delete those nodes there, then clean and register them. With RKE alone, "
-        "remove {missing} from cluster.yml and run `{rke_up}`, then add them and run that again. RKE starts an empty etcd "
-        "on a host that was not removed first.",
+        "To let Rancher or RKE rebuild {missing} instead, first remove it there and move its data away "
+        "(steps: `fleetrecover diagnose -v`).",
+        "To let Rancher or RKE rebuild {missing} instead, first remove them there and move their data away "
+        "(steps: `fleetrecover diagnose -v`).",
         len(missing),
         missing=", ".join(missing),
-        rke_up=manual.rke_up(),
     )
 
 

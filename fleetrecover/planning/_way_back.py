@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from fleetrecover.diagnosis.advice import rke_advice
 from fleetrecover.diagnosis.suggestions import RECOVER, Rerun
 from fleetrecover.language import _
 from fleetrecover.language.message import numbered, paragraphs
@@ -15,20 +14,20 @@ def way_back(
     absent: Sequence[str],
     *,
     second_cluster: Sequence[str],
-    through_rke: Sequence[str],
+    installer: str,
     first: Sequence[str] = (),
     recover: Rerun = RECOVER,
 ) -> str:
     """Return the steps that bring the `absent` hosts back, after the `first` steps.
 
-    `second_cluster` are the hosts that could form a quorum of their own. Rancher or RKE can set up those `through_rke`.
+    `second_cluster` are the hosts that could form a quorum of their own. `installer` offers the installer's way.
     """
     steps = [*first, *_bring_back(absent, recover, one_by_one=bool(second_cluster))]
     return paragraphs(
         [
             _("{sentence}.", sentence=second_cluster_warning(second_cluster)) if second_cluster else "",
             numbered(_("Left to do:"), steps) if steps else "",
-            rke_advice(through_rke) if through_rke else "",
+            installer,
         ]
     )
 

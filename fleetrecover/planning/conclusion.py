@@ -9,9 +9,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
+from fleetrecover.cluster._kubeadm import is_stacked
 from fleetrecover.cluster.members import live_seats, quorum
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.diagnosis.advice import is_rke
+from fleetrecover.diagnosis._installers import REINSTALLED
+from fleetrecover.diagnosis.advice import is_rke, rke_advice
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, ranked, type_of
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
@@ -80,7 +82,7 @@ def combine(
     elif diagnosis.verdict is not Verdict.HEALTHY and not bad:
         checks += (CheckResult(_("nothing found"), False, diagnosis.why),)
     missing = non_voters(survey)
-    next_step = what_next(diagnosis, missing, len(survey.nodes), rke=is_rke(survey))
+    next_step = what_next(diagnosis, missing, len(survey.nodes), rke=is_rke(survey), kubeadm=is_stacked(survey))
     return Conclusion(diagnosis, replace(verification, checks=checks), missing, next_step)
 
 
@@ -112,8 +114,10 @@ def blocked_by(cause: Finding) -> str:
     return _("Recovery is blocked: {cause}", cause=cause.message)
 
 
-def what_next(diagnosis: Diagnosis, missing: tuple[str, ...], hosts: int, *, rke: bool = False) -> str:
-    """Return the sentence that says what to type next. `rke` means that RKE manages the hosts."""
+def what_next(
+    diagnosis: Diagnosis, missing: tuple[str, ...], hosts: int, *, rke: bool = False, kubeadm: bool = False
+) -> str:
+    """Return the sentence that says what to type next. `rke` and `kubeadm` say which installer manages the hosts."""
     if (cause := blocking_cause(diagnosis)) is not None:
         sentence = blocked_by(cause)
         return formatted("{} → {}", sentence, cause.advice) if cause.advice else formatted("{}.", sentence)
@@ -145,7 +149,7 @@ def what_next(diagnosis: Diagnosis, missing: tuple[str, ...], hosts: int, *, rke
             return numbered(_("Left to do:"), [each.advice for each in waits])
         return _("The cluster is available, but needs your action: {advice}.", advice=_advice_once(waits))
     if missing:
-        return reduced_cluster_advice(missing, hosts, rke=rke)
+        return reduced_cluster_advice(missing, hosts, rke=rke, kubeadm=kubeadm)
     return _SEE_FINDINGS
 
 
@@ -197,12 +201,13 @@ def by_hand(found: Conclusion) -> str:
     return joined("; ", filter(None, advice)) or found.next
 
 
-def reduced_cluster_advice(missing: tuple[str, ...], hosts: int, *, rke: bool = False) -> str:
+def reduced_cluster_advice(missing: tuple[str, ...], hosts: int, *, rke: bool = False, kubeadm: bool = False) -> str:
     """Return the state of a cluster that is available on fewer members than the inventory has hosts, and the way back."""
     count = hosts - len(missing)
     on = _("one member") if count == 1 else _("{members} of {total} members", members=count, total=hosts)
     second_cluster = missing if len(missing) >= quorum(hosts) else ()
-    rest = way_back(missing, second_cluster=second_cluster, through_rke=missing if rke else ())
+    installer = rke_advice(missing) if rke else REINSTALLED if kubeadm else ""
+    rest = way_back(missing, second_cluster=second_cluster, installer=installer)
     return paragraphs([_("The cluster is available on only {members}.", members=on), rest])
 
 

@@ -9,13 +9,15 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
+from fleetrecover.cluster._kubeadm import awaits_join, is_stacked
 from fleetrecover.cluster.alarms import alarms_of
 from fleetrecover.cluster.certificates import files_missing
 from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.leaders import leading
 from fleetrecover.cluster.members import ClusterMember, quorum
 from fleetrecover.cluster.runs import can_undo
-from fleetrecover.diagnosis.advice import engine_advice, is_rke
+from fleetrecover.diagnosis._installers import REINSTALLED, etcd_only_advice, kubeadm_steps, rke_steps
+from fleetrecover.diagnosis.advice import engine_advice, is_rke, rke_advice
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.rules.hosts import obstacle
 from fleetrecover.diagnosis.rules.reachability import Again
@@ -209,11 +211,23 @@ def remaining_work(
         steps.append(with_dead(advice, tuple(absent)))
     reasons = {**unable, **{name: error.message for name, error in (failed or {}).items()}}
     left_out = _("Left out: {reasons}.", reasons=by_host(reasons)) if reasons else ""
+    installer = _installers_way(first, last, missing, unable, absent)
+    rest = way_back(absent, second_cluster=second_cluster, installer=installer, first=steps, recover=recover)
+    return paragraphs([_availability(last), left_out, rest, etcd_only_advice(first, last)])
+
+
+def _installers_way(
+    first: Survey, last: Survey, missing: Sequence[str], unable: Collection[str], absent: Sequence[str]
+) -> str:
+    """Return how the installer brings hosts back: in one line if `recover` can do it too, otherwise with its steps."""
+    if is_stacked(first):
+        return REINSTALLED if absent else ""
     # Beside a majority, such a host may be new to RKE, and its own step says how to add it.
     has_own_way = [name for name in unable if _only_rke_can_add(last, first.node(name)) and not _is_minority(last)]
-    through_rke = [name for name in missing if is_rke(last) and name not in has_own_way]
-    rest = way_back(absent, second_cluster=second_cluster, through_rke=through_rke, first=steps, recover=recover)
-    return paragraphs([_availability(last), left_out, rest])
+    through_rke = [name for name in missing if name not in has_own_way]
+    if not is_rke(last) or not through_rke:
+        return ""
+    return rke_advice(through_rke) if set(through_rke) <= set(absent) else rke_steps(last, through_rke)
 
 
 def _is_minority(survey: Survey) -> bool:
@@ -232,7 +246,9 @@ def _remove_obstacles(first: Survey, last: Survey, unable: Collection[str], abse
         if _is_minority(last) and _only_rke_can_add(last, node):
             continue
         found = obstacle(last, node, peer)
-        if found is not None and found.advice:
+        if awaits_join(first, node):
+            advice = kubeadm_steps(first, node, last)
+        elif found is not None and found.advice:
             advice = _with_recover(found.advice)
         else:
             advice = suggest("change the host until `fleetrecover plan` no longer leaves it out, then run `{recover}`")

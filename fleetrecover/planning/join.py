@@ -28,6 +28,7 @@ from fleetrecover.planning.ownership import data_owner
 from fleetrecover.planning.plan import LeftOutReason
 from fleetrecover.planning.run_record import discard_name
 from fleetrecover.planning.space import lacks_space
+from fleetrecover.runtime import kind_of
 from fleetrecover.steps import (
     AddMember,
     CheckFiles,
@@ -241,9 +242,13 @@ def hand_over_learner(ctx: PlanContext, node: NodeFacts, *, joins: bool) -> Step
     own, current = own_container(ctx.survey, node), named_container(ctx.survey, node)
     ours = current is not None and current.role is Role.JOINING
     # An instance with --force-new-cluster never takes over: it would drop every other member.
-    if own is None or own.forced or not (joins or ours):
+    is_rebuilt = own is None or own.forced
+    # A rebuilt container or unit keeps its process when it gets its restart policy. A kubelet has to start a new one.
+    if not (joins or ours) or (is_rebuilt and kind_of(ctx.survey.fleet, node.host) != "static-pod"):
         return None
     ctx.handed_over.add(node.name)
+    if own is None or own.forced:
+        return RestorePolicy(*ctx.where(node), ctx.instance_name(node), fleet_restart_policy(ctx))
     replaces = ctx.instance_name(node) if joins else temporary_instance(ctx, node)
     policy = original_restart_policy(node, own)
     where = ctx.where(node)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 
+from fleetrecover.cluster._kubeadm import awaits_join
 from fleetrecover.cluster.distributions import foreign_bootstrap, server_of
 from fleetrecover.cluster.histories import discarded_for_survivor, is_empty_but_diverged, is_given_up
 from fleetrecover.cluster.instances import (
@@ -505,6 +506,9 @@ def _plan_replacement(
     """Remove a host's member and add the host as a new one. Return False if it has to be left out instead."""
     if why := cannot_add(ctx, node, contact):
         ctx.leave_out(node, LeftOutReason.CANNOT_JOIN, why)
+        # kubeadm adds no member beside one that is down. A member without a name may be one that it is adding now.
+        if member is not None and member.name and awaits_join(ctx.survey, node):
+            work.removing.append(_remove(ctx, member, contact, reason))
         return False
     if why := needed_for_quorum(ctx, node, member):
         ctx.leave_out(node, LeftOutReason.NEEDED_FOR_QUORUM, why)

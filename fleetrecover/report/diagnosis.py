@@ -9,6 +9,7 @@ from itertools import zip_longest
 
 from rich.console import Console
 
+from fleetrecover.cluster._kubeadm import is_stacked
 from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.advice import is_rke
@@ -53,7 +54,9 @@ def print_diagnosis(
     loss and the way out of a blocked recovery never do. `again` is the command that was typed, and `next_step` replaces
     the last line.
     """
-    next_step = next_step or what_next(diagnosis, non_voters(survey), len(survey.nodes), rke=is_rke(survey))
+    next_step = next_step or what_next(
+        diagnosis, non_voters(survey), len(survey.nodes), rke=is_rke(survey), kubeadm=is_stacked(survey)
+    )
     if not whole:
         diagnosis = _said_once(out, survey, diagnosis)
     findings = _listed(diagnosis) if whole else _beside_data_loss(diagnosis)

@@ -180,6 +180,16 @@ def kubeadm_renew_kubelet(config: str, node: str, address: str) -> str:
     return _all(move_file(config, f"{config}.expired"), f"{write} {offline}", "systemctl restart kubelet")
 
 
+def kubeadm_prepare_join() -> str:
+    """Have kubeadm upload the control plane's certificates, and print their key and a join command with a new token."""
+    return _all("kubeadm init phase upload-certs --upload-certs", "kubeadm token create --print-join-command")
+
+
+def kubeadm_join_options(address: str) -> str:
+    """Return the options that make that join command add a control plane node, whose etcd is at `address`."""
+    return join(("--control-plane", "--certificate-key", "KEY", "--apiserver-advertise-address", address))
+
+
 def rke_rotate_certificates() -> str:
     """Have RKE issue new certificates from the same CA; typed where cluster.yml is."""
     return "rke cert rotate"

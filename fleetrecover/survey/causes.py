@@ -32,6 +32,7 @@ _CRASHES_WITHIN = 20.0
 """Seconds after its start in which a silent etcd may be between two crashes."""
 _MOST_DATABASES = 8
 _LAST_LINES = 20
+_ADMIN_CONFIG = f"{causes.KUBEADM_DIRECTORY}admin.conf"
 _FIXED_ADDRESS = re.compile(r"(?!127\.|0\.)\d+\.\d+\.\d+\.\d+")
 
 
@@ -115,7 +116,7 @@ def _platform_probes(fleet: Fleet, node: NodeFacts) -> dict[str, Probe[Any]]:
     """Return the probes of the container engine, the kubelet and kubeadm that the node's state calls for, by subject."""
     own, runtime = own_of(fleet, node), kind_of(fleet, node.host)
     is_pod = runtime == "static-pod"
-    pod_is_down = is_pod and own is not None and own.state != "running"
+    pod_is_down = is_pod and (own is None or own.state != "running")
     wanted: dict[str, Probe[Any]] = {}
     if node.cli_version is None and runtime in ENGINE_UNITS:
         wanted["launcher"] = causes.launcher(ENGINE_UNITS[runtime], of_kubelet=is_pod)
@@ -136,12 +137,15 @@ def _with_platform(fleet: Fleet, reader: NodeReader, node: NodeFacts) -> NodeFac
     kubeadm = found.get("kubeadm")
     if kubeadm is None:
         return node
+    is_pod = kind_of(fleet, node.host) == "static-pod"
+    # The hosts of kubeadm's external etcd have static pods too, but no admin.conf.
+    node = replace(node, is_control_plane=is_pod and any(each.files.cert == _ADMIN_CONFIG for each in kubeadm.files))
     now = time.time() + (node.clock_offset or 0.0)
     at = datetime.fromtimestamp(now, UTC)
     read = reader.tried("certificates", lambda: [read_certificate(each, at) for each in kubeadm.files])[0] or []
     expired = tuple(each for each in read if each.expired and (seconds(each.not_after) or 0.0) < now)
     # The restart includes the kubelet, which would not come back with an expired certificate.
-    if expired or kind_of(fleet, node.host) != "static-pod":
+    if expired or not is_pod:
         return replace(node, kubeadm_certificates=expired)
     outdated = tuple(name for name in fleet.kubernetes.restart if name in kubeadm.outdated)
     return replace(node, outdated_dependents=outdated)

@@ -8,3 +8,12 @@ done
 for p in $(pgrep -x etcd 2>/dev/null); do
   if grep -qsE 'pod[0-9a-f]{8}[-_][0-9a-f]{4}[-_]' "/proc/$p/cgroup"; then echo statefulset; exit 0; fi
 done
+# Only root is sure to see a kubelet's files. RKE may keep them below a prefix, which a running kubelet's arguments show.
+[ "$(id -u)" = 0 ] || exit 0
+for file in /etc/kubernetes/kubelet.conf /etc/kubernetes/ssl/kubecfg-kube-node.yaml; do
+  [ ! -e "$file" ] || exit 0
+done
+for p in $(pgrep -x kubelet 2>/dev/null); do
+  if grep -qs kubecfg-kube-node "/proc/$p/cmdline"; then exit 0; fi
+done
+echo not-a-node

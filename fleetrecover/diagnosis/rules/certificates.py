@@ -8,7 +8,8 @@ from fleetrecover.cluster.certificates import files_missing
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.members import addresses_of, peer_addresses, quorum
 from fleetrecover.commands.causes import KUBEADM_DIRECTORY, KUBEADM_FILES, KUBELET_CONFIG
-from fleetrecover.diagnosis.advice import is_rke, on_hosts, permission_advice_for, rke_advice
+from fleetrecover.diagnosis._installers import rke_steps
+from fleetrecover.diagnosis.advice import is_rke, on_hosts, permission_advice_for
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import OnHost, suggest
 from fleetrecover.errors import SAME_COMMAND
@@ -80,7 +81,7 @@ def _file_finding(survey: Survey, node: NodeFacts, fault: FileFault) -> Finding:
                 rke_up=manual.rke_up(),
             )
         elif survey.healthy:
-            advice = rke_advice([each.name for each in survey.nodes if not each.healthy])
+            advice = rke_steps(survey, [each.name for each in survey.nodes if not each.healthy])
     if node.stored_state_problem and not bad:
         advice = joined(". ", [advice or _FROM_RKE, node.stored_state_problem])
     return BAD_FILE.on(node.name, path=fault.path, problem=fault.what, advice=advice)

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from fleetrecover.cluster._kubeadm import awaits_join
 from fleetrecover.cluster.alarms import DEFAULT_QUOTA, NOSPACE
 from fleetrecover.cluster.certificates import files_missing
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.obstacles import SPACE_MARGIN, is_full, is_read_only
 from fleetrecover.commands.shell import quote
+from fleetrecover.diagnosis._installers import kubeadm_findings, rke_findings
 from fleetrecover.diagnosis.advice import alarm_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.rules.certificates import certificate_findings, file_findings
@@ -39,7 +41,8 @@ def host_findings(survey: Survey) -> Iterator[Finding]:
     """Apply `NODE_RULES` to each reachable node, then report the backups that closed runs have left."""
     for node in survey.nodes:
         if node.reachable:
-            for rule in NODE_RULES:
+            # A reinstalled host lacks much, and `kubeadm join` brings all of it.
+            for rule in (_clock, kubeadm_findings, _reset_hosts) if awaits_join(survey, node) else NODE_RULES:
                 yield from rule(survey, node)
     yield from filter(None, [_moved_hosts_finding(survey.nodes)])
     yield from backup_findings(survey)
@@ -215,6 +218,7 @@ def _unusable(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
 def obstacle(survey: Survey, node: NodeFacts, peer: NodeFacts | None = None) -> Finding | None:
     """Return the first finding that keeps a host from being a member, whatever its data. `peer` has the cluster's CA."""
     found = [
+        *kubeadm_findings(survey, node),
         *_unusable(survey, node),
         *(_space(survey, node) if is_full(node) else ()),
         *file_findings(survey, node),
@@ -295,4 +299,4 @@ NODE_RULES = (
 )
 """The rules for one reachable node, in the order of their findings."""
 
-RULES: tuple[Rule, ...] = (host_findings,)
+RULES: tuple[Rule, ...] = (host_findings, rke_findings)

@@ -1,0 +1,128 @@
+"""How RKE, Rancher and kubeadm bring a host back. Only they make it a Kubernetes node: `recover` adds etcd alone."""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Iterator, Sequence
+
+from fleetrecover.cluster._kubeadm import awaits_join
+from fleetrecover.cluster.instances import own_name
+from fleetrecover.cluster.members import live_seats, peer_address
+from fleetrecover.commands.paths import DEFAULT_DATA
+from fleetrecover.diagnosis.advice import is_rke
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
+from fleetrecover.diagnosis.suggestions import OnHost, suggest
+from fleetrecover.facts import NodeFacts, PodSetup, Survey
+from fleetrecover.language import N_, _, formatted, joined, ngettext
+from fleetrecover.language.message import numbered
+from fleetrecover.runtime import manual, runtime_of
+
+# --- RKE and Rancher ---
+
+_THROUGH_RKE = FindingType("rke-steps", Severity.INFO, N_("Rancher or RKE can rebuild {hosts}"), degrades=False)
+
+
+def rke_findings(survey: Survey) -> Iterator[Finding]:
+    """Give the steps for the hosts that an available RKE cluster lacks."""
+    members = {member.host for member in live_seats(survey, survey.healthy)}
+    missing = [node.name for node in survey.nodes if node.name not in members]
+    if is_rke(survey) and members and missing:
+        yield _THROUGH_RKE.on(None, hosts=", ".join(missing), advice=rke_steps(survey, missing))
+
+
+def rke_steps(survey: Survey, missing: Sequence[str]) -> str:
+    """Return how RKE, which Rancher runs too, rebuilds hosts that are not members. A node does not show which manages it.
+
+    RKE adds a member only for a host that is new to it. It adds a voter, and starts etcd on whatever the disk holds, so old
+    data costs the quorum. It does not clean a host that it could not reach, or whose member was gone.
+    """
+    hosts = ", ".join(missing)
+    steps = [
+        _(
+            "delete {hosts} in Rancher, and wait until the cluster is Active. With RKE alone, remove {hosts} from "
+            "cluster.yml and run `{rke_up}`",
+            hosts=hosts,
+            rke_up=manual.rke_up(),
+        )
+    ]
+    known = [node for node in survey.nodes if node.name in missing]
+    used = [node for node in known if not node.accessible or node.has_member or node.containers]
+    if used:
+        steps.append(
+            _(
+                "start one host at a time. If it still has its disk, move etcd's data away, which may have lost "
+                "writes: {commands}",
+                commands=joined(", ", (formatted("`{}`", _clear(survey, node)) for node in used)),
+            )
+        )
+    steps.append(
+        _(
+            "add one clean host at a time, with the roles that it had: register it in Rancher, or put it in cluster.yml "
+            "and run `{rke_up}`",
+            rke_up=manual.rke_up(),
+        )
+    )
+    return numbered(_("To let Rancher or RKE rebuild {hosts}:", hosts=hosts), steps)
+
+
+def _clear(survey: Survey, node: NodeFacts) -> OnHost:
+    """Return the line that removes a host's etcd container, and moves its data out of the directory that RKE empties."""
+    # RKE uses one path on all hosts, so another host's stands for that of one which is off.
+    path = next((each.data.path for each in (node, *survey.healthy) if each.data is not None), DEFAULT_DATA)
+    hand, name = runtime_of(survey.fleet, node.host).hand, own_name(survey, node)
+    commands = [manual.stop(hand, name), manual.remove(hand, name)] if node.containers or not node.accessible else []
+    if node.has_member or not node.accessible:
+        commands.append(manual.move_file(posixpath.join(path, "member"), f"{path.rstrip('/')}.old"))
+    return OnHost(survey.fleet, node.host, " && ".join(commands))
+
+
+def etcd_only_advice(first: Survey, last: Survey) -> str:
+    """Return what remains to do for the hosts to which a run has given RKE's etcd, but that are not nodes; or ""."""
+    bare = [node.name for node in last.healthy if first.node(node.name).pod_setup is PodSetup.NOT_A_NODE]
+    if not bare or not is_rke(first):
+        return ""
+    return ngettext(
+        "{hosts} has only etcd, and is not a Kubernetes node yet. Once every host is a member, run `{rke_up}`. In "
+        "Rancher, delete the node, wait for Active, remove its etcd container and data, and register it with its old roles.",
+        "{hosts} have only etcd, and are not Kubernetes nodes yet. Once every host is a member, run `{rke_up}`. In "
+        "Rancher, take one at a time: delete the node, wait for Active, remove its etcd container and data, and register "
+        "it with its old roles.",
+        len(bare),
+        hosts=", ".join(bare),
+        rke_up=manual.rke_up(),
+    )
+
+
+# --- kubeadm ---
+
+_NOT_JOINED = FindingType(
+    "kubeadm-join",
+    Severity.ERROR,
+    N_("{node} is not a Kubernetes node, so only kubeadm can add it"),
+    waits=True,
+)
+
+REINSTALLED = _("For a reinstalled host, `recover` prints the steps of `kubeadm join --control-plane` instead.")
+
+
+def kubeadm_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+    """Report a host that has to join through kubeadm."""
+    if awaits_join(survey, node):
+        yield _NOT_JOINED.on(node.name, advice=kubeadm_steps(survey, node, survey))
+
+
+def kubeadm_steps(first: Survey, node: NodeFacts, last: Survey) -> str:
+    """Return how kubeadm adds a host. `first` is a full survey, and `last` shows the members as they are now."""
+    contact = next((each for each in last.healthy if first.node(each.name).is_control_plane), None)
+    if contact is None:
+        return suggest("once the cluster is available, `{recover}` prints the steps of `kubeadm join --control-plane`")
+    members = live_seats(last, last.healthy)
+    if any(member.host == node.name and member.name for member in members):  # kubeadm needs every member healthy
+        return suggest("`{recover}` removes its old member, and prints the steps of `kubeadm join --control-plane`")
+    return _(
+        "run `{prepare}`, which prints a certificate KEY and a join command. Run that command as root on {node}, with "
+        "`{options}` added",
+        prepare=OnHost(first.fleet, contact.host, manual.kubeadm_prepare_join()),
+        node=node.name,
+        options=manual.kubeadm_join_options(peer_address(first, members, node)),
+    )
