@@ -16,7 +16,7 @@ from fleetrecover._compat import keep_old_names
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.config import EtcdConfig
-from fleetrecover.etcd.log import Log
+from fleetrecover.etcd.log import Log, TermRun
 from fleetrecover.etcd.pair import DataPair
 from fleetrecover.etcd.symptoms import FlushTimes, Symptoms
 from fleetrecover.model import Fleet, Host
@@ -273,8 +273,8 @@ class Proof:
     """The state of the data as booted in isolation. The recovered cluster must have at least this.
 
     `hash` is the result of `hashkv` at `revision`, or 0 if there is none. Two hashes are comparable only at the same
-    `compact_revision`. In a reseed, `term` and `index` are the new term and the commit index at which every host's log
-    ends. `ended` is the last term of the source log, or 0 if that was not recorded.
+    `compact_revision`. `term` is the new term, and in a reseed `index` is the commit index at which every host's log ends.
+    `ended` and `last` are the term and index of the survivor's last entry. Each is 0 if it was not recorded.
 
     `revision` is the data's own, which can be compared with other disks. If the run raised it by `bump`, clients see
     `served`, and `hash` is taken there.
@@ -290,6 +290,7 @@ class Proof:
     index: int = 0
     ended: int = 0
     bump: int = 0
+    last: int = field(default=0, kw_only=True)
 
     @property
     def served(self) -> int:
@@ -346,6 +347,7 @@ class RunManifest:
     loss_end: int | None = None
     unverified: bool = field(default=False, kw_only=True)  # the survivor has a `database_doubt`
     removed: tuple[str, ...] = field(default=(), kw_only=True)  # hosts whose etcd had logged its removal
+    missed: tuple[tuple[str, Proof], ...] = field(default=(), kw_only=True)  # a repair's earlier recoveries
 
     def chose(self, name: str) -> bool:
         """Return whether the host that stores this manifest is the survivor, even if it was since renamed to `name`."""
@@ -379,6 +381,8 @@ class KeptData:
     applied: int | None = field(default=None, kw_only=True)
     unmatched: int | None = field(default=0, kw_only=True)
     contradicted: bool = field(default=False, kw_only=True)
+    terms: tuple[TermRun, ...] = field(default=(), kw_only=True)  # of the entries that were read
+    has_v2_keys: bool = field(default=False, kw_only=True)
 
     @property
     def known(self) -> bool:
