@@ -50,7 +50,7 @@ not_in_nav: |
   *.zh.md
 nav:
   - Home: index.md
-  - Outage: [recover.md, outage.md, troubleshooting.md, runbook.md, snapshots.md, history.md]
+  - Outage: [recover.md, outage.md, clients.md, troubleshooting.md, runbook.md, snapshots.md, history.md]
   - Setup: [install.md, inventory.md, ssh.md]
   - Preparation: [check.md, lab.md]
   - Support: [kubernetes.md, runtimes.md, versions.md]
