@@ -50,8 +50,8 @@ def rke_steps(survey: Survey, missing: Sequence[str]) -> str:
     if used:
         steps.append(
             _(
-                "start one host at a time. If it still has its disk, move etcd's data away, which may have lost "
-                "writes: {commands}",
+                "start one host at a time. If it still has its disk, move etcd's data away, and keep it in case it has "
+                "writes that the cluster lacks: {commands}",
                 commands=joined(", ", (formatted("`{}`", _clear(survey, node)) for node in used)),
             )
         )

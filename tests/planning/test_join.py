@@ -12,7 +12,7 @@ from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, NodeFacts, Role
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.join import hand_over_learner, hand_over_stage, join_stage, prepare_joiner
-from fleetrecover.steps import AddMember, Join, KeepData, Promote, StartOriginal
+from fleetrecover.steps import AddMember, Join, KeepData, Promote, RestorePolicy, StartOriginal
 from tests.fakes.nodes import FakeFleet, make_container
 from tests.fakes.recovery import planned
 from tests.planning.builders import run_until, stopped_survey, with_node
@@ -60,6 +60,17 @@ def test_a_running_joiner_has_not_joined_until_the_member_list_has_its_name(name
     ctx, joiner, chief = joining(ours(Role.JOINING))
     part = join_stage(ctx, joiner, chief, ClusterMember(8, name, ("https://10.0.0.2:2380",), True, "n2"))
     assert part is not None and [type(step) for step in part.steps] == steps
+
+
+@pytest.mark.parametrize(("runtime", "steps"), [("static-pod", [RestorePolicy, Promote]), ("docker", [Promote])])
+def test_a_kubelet_takes_a_new_manifest_over_before_the_learner_is_promoted(runtime, steps):
+    """It starts another process, which must not be the second of two voters."""
+    ctx, joiner, chief = joining(ours(Role.JOINING))
+    fleet = replace(ctx.survey.fleet, etcd=replace(ctx.survey.fleet.etcd, runtime=runtime))
+    ctx = replace(ctx, survey=replace(ctx.survey, fleet=fleet))
+    part = join_stage(ctx, joiner, chief, ClusterMember(8, "etcd-n2", ("https://10.0.0.2:2380",), True, "n2"))
+    assert [type(step) for step in part.steps] == steps
+    assert (hand_over_stage(ctx, [(joiner, True)], chief) is None) is (runtime == "static-pod")
 
 
 @pytest.mark.parametrize("forced", [True, False])

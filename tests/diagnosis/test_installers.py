@@ -1,0 +1,128 @@
+"""What the screens say about the installers' own ways back, and which hosts are left to them."""
+
+from dataclasses import replace
+
+import pytest
+
+from fleetrecover.cluster.instances import derived
+from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.diagnosis._installers import etcd_only_advice, rke_findings
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.rules.hosts import obstacle
+from fleetrecover.docker.argv import from_argv
+from fleetrecover.etcd.config import EtcdConfig
+from fleetrecover.facts import Launcher, PodSetup
+from fleetrecover.planning.ending import remaining_work
+from fleetrecover.planning.planner import make_plan
+from fleetrecover.steps import RemoveMember
+from tests.fakes import surveys
+from tests.fakes.nodes import make_container
+from tests.fakes.surveys import members, node, status, survey
+
+RKE = {"io.rancher.rke.container.name": "etcd"}
+
+
+def serving(number=1, among=(1,), **more):
+    return node(number, status=status(number, healthy=True, leader=1), members=members(*among), **more)
+
+
+def off(number):
+    return node(number, reachable=False, cli_version=None, containers=(), data=None)
+
+
+def blank(number, **more):
+    return node(number, **{"containers": (), "pod_setup": PodSetup.NOT_A_NODE, **more})
+
+
+def of_rke(*others):
+    return survey(serving(containers=(surveys.container(labels=RKE),)), *others)
+
+
+def of_kubeadm(*nodes):
+    seen = survey(*nodes)
+    return replace(seen, fleet=replace(seen.fleet, etcd=replace(seen.fleet.etcd, runtime="static-pod")))
+
+
+def last_screen(seen, unable=()):
+    missing = [each.name for each in seen.nodes if not each.healthy]
+    return remaining_work(seen, seen, missing=missing, unable=dict.fromkeys(unable, "why"), second_cluster=())
+
+
+def test_rke_gets_one_line_on_the_last_screen_and_its_steps_in_a_note():
+    seen = of_rke(off(2), off(3))
+    assert last_screen(seen).endswith("remove them there and move their data away (steps: `fleetrecover diagnose -v`).")
+    [note] = rke_findings(seen)
+    marks = ["Active", "`rke up`", "10.0.0.2", "mv /var/lib/etcd/member /var/lib/etcd.old", "one clean host at a time"]
+    assert sorted(marks, key=note.advice.index) == marks
+    assert "the roles that it had" in note.advice
+
+
+def test_rke_steps_are_given_only_for_non_members_of_an_available_rke_cluster():
+    assert not list(rke_findings(of_rke()))
+    assert not list(rke_findings(survey(serving(), off(2))))
+    assert not list(rke_findings(survey(node(1, containers=(surveys.container(labels=RKE),)), off(2))))
+    [note] = rke_findings(of_rke(blank(2)))
+    assert "mv " not in note.advice, "it has no data"
+
+
+@pytest.mark.parametrize(("setup", "is_told"), [(PodSetup.NOT_A_NODE, True), (None, False)])
+def test_a_new_member_is_said_to_have_only_etcd_if_no_kubelet_was_set_up_there(setup, is_told):
+    first = of_rke(blank(2, pod_setup=setup))
+    assert ("etcd2 has only etcd" in etcd_only_advice(first, of_rke(serving(2)))) is is_told
+    assert not etcd_only_advice(first, first), "it has not joined"
+
+
+@pytest.mark.parametrize(
+    ("initial", "name"),
+    [
+        ("etcd-10.0.0.1=https://10.0.0.1:2380,etcd-db7=https://10.0.0.2:2380", "etcd-db7"),
+        ("etcd-10.0.0.1=https://10.0.0.1:2380", "etcd-10.0.0.2"),
+    ],
+)
+def test_a_host_whose_member_was_removed_gets_the_name_that_rke_knows(initial, name):
+    flags = [
+        "--name=etcd-10.0.0.1",
+        "--initial-advertise-peer-urls=https://10.0.0.1:2380",
+        f"--initial-cluster={initial}",
+    ]
+    spec = from_argv(["docker", "run", "--name=etcd", "etcd:v3.4.23", "etcd", *flags])
+    own = replace(make_container(1, 1), spec=spec, config=EtcdConfig.of(spec))
+    seen = survey(serving(containers=(own,), hostname="node1"), blank(2, hostname="node2"))
+    assert EtcdConfig.of(derived(seen, (), seen.node("etcd2"), spec, "node1")[0]).name == name
+
+
+def test_a_reinstalled_kubeadm_host_is_left_to_kubeadm_join():
+    seen = of_kubeadm(serving(is_control_plane=True), blank(2, launcher=Launcher("kubelet", "failing")), off(3))
+    screen = last_screen(seen, unable=["etcd2"])
+    assert "upload-certs --upload-certs && kubeadm token create --print-join-command" in screen
+    assert "--control-plane --certificate-key KEY --apiserver-advertise-address 10.0.0.2" in screen
+    assert "fix that error" not in screen
+
+
+@pytest.mark.parametrize(
+    ("is_stacked", "host", "code"),
+    [
+        (True, blank(2), "kubeadm-join"),
+        (True, blank(2, pod_setup=None), None),
+        (False, blank(2), None),
+        (False, blank(2, launcher=Launcher("kubelet", "stopped")), None),
+        (False, blank(2, launcher=Launcher("kubelet", "failing", "no config.yaml")), "no-engine"),
+    ],
+)
+def test_a_host_without_a_manifest_is_left_out_only_if_its_kubelet_cannot_run_etcd_as_a_node(is_stacked, host, code):
+    found = obstacle(of_kubeadm(serving(is_control_plane=is_stacked), host), host)
+    assert (found and found.code) == code
+
+
+@pytest.mark.parametrize(("name", "removed"), [("etcd3", [3]), ("", [])])
+def test_the_old_member_of_a_reinstalled_host_is_removed_but_not_one_that_kubeadm_is_adding(name, removed):
+    *listed, third = members(1, 2, 3)
+    listed = (*listed, replace(third, name=name))
+    healthy = [
+        replace(serving(number, is_control_plane=True, containers=(make_container(number, 3),)), members=listed)
+        for number in (1, 2)
+    ]
+    seen, options = of_kubeadm(*healthy, blank(3)), RecoverOptions()
+    plan = make_plan(seen, diagnose(seen, options), options, run="r1", started="")
+    assert [step.member_id for step in plan.steps if isinstance(step, RemoveMember)] == removed
+    assert plan.unable == ("etcd3",)
