@@ -206,7 +206,7 @@ def boot(applier: Driver, step: s.BootSeed) -> str:
 def prove(applier: Driver, step: s.ProveSeed) -> str:
     """Query the booted data, remove its container and record the proof."""
     proof = _bumped_proof(applier, step) if step.bump else await_proof(applier, step, applier.heritage.booted)
-    proof = replace(proof, term=step.term, index=step.index, ended=step.ended)
+    proof = replace(proof, term=step.term, index=step.index, ended=step.ended, last=step.last)
     remove = applier.rt(step.node).remove(step.container, step.paths.run)
     applier.act_all(step, [remove, step.afterwards(), actions.write_proof(step.paths, asdict(proof))])
     return _(

@@ -135,9 +135,11 @@ def has_staged_seed(node: NodeFacts, run: str) -> bool:
 
 
 def _seed_in_place(node: NodeFacts, run: str) -> bool:
-    """Return whether the node's data directory holds this run's seed. Only a reseed raises the term as high as MARGIN."""
+    """Return whether the node's data directory holds this run's seed. No election raises the term as high as MARGIN."""
     run_dir, log = node.keep(run), node.log
-    moved = run_dir is not None and not run_dir.closed and (run_dir.original or run_dir.no_data) and not run_dir.copying
+    if run_dir is None or (run_dir.pin is not None and run_dir.pin.method != RESEED):
+        return False
+    moved = not run_dir.closed and (run_dir.original or run_dir.no_data) and not run_dir.copying
     return moved and node.has_member and log is not None and log.hard_state.term >= MARGIN
 
 

@@ -12,14 +12,14 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from fleetrecover.cluster.bumps import skipped
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.replica import EMPTY_REVISION, By, Comparison, Order, Replica, compare
 from fleetrecover.cluster.run_data import adopted, moves
 from fleetrecover.cluster.runs import Run, run_of, runs_of
-from fleetrecover.etcd.log import Log
+from fleetrecover.etcd.log import Log, TermRun
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.facts import RESET, KeptData, NodeFacts, Proof, Restored, RunDir, Survey
 from fleetrecover.language import _, formatted, ngettext
@@ -31,12 +31,14 @@ class BackupLead:
     """How far a run's backups are ahead of the serving cluster.
 
     `where` names the backup that is furthest ahead. `unknown` lists those that could not be compared, with the reasons.
+    `v2_hosts` have a backup with v2 keys that a restore has dropped.
     """
 
     revisions: int = 0
     entries: int = 0
     where: str = ""
     unknown: tuple[str, ...] = ()
+    v2_hosts: tuple[str, ...] = field(default=(), kw_only=True)
 
     @property
     def count(self) -> int:
@@ -55,10 +57,14 @@ def ahead_of_serving(survey: Survey, run: str, *, originals_only: bool = False) 
     """Compare all backups of a run, or only the original data, with the serving cluster."""
     best = BackupLead()
     unknown: list[str] = []
+    v2_hosts: list[str] = []
     for node, data in backups_of(survey, run):
         if originals_only and not is_original(data):
             continue
         found = _compare_backup(survey, run, data)
+        # Only a restore leads to another cluster id, and etcd's snapshot has no v2 store.
+        if data.has_v2_keys and all(status.cluster_id != data.cluster_id for status in survey.serving):
+            v2_hosts.append(node.name)
         reason = found.reason if found.order is Order.UNKNOWN else _why_keys_may_be_its_own(survey, run, data, found)
         if reason or found.order is Order.UNKNOWN:
             unknown.append(formatted("{}: {}: {}", node.name, data.part, reason))
@@ -69,7 +75,7 @@ def ahead_of_serving(survey: Survey, run: str, *, originals_only: bool = False) 
     # Revisions show no key that a database lost, and only the backups' WALs would have it.
     if any(manifest.unverified for manifest in run_of(survey, run).manifests) and backups_of(survey, run):
         unknown.append(_("run {run} recovered from a database that could not be verified", run=run))
-    return replace(best, unknown=tuple(unknown))
+    return replace(best, unknown=tuple(unknown), v2_hosts=tuple(dict.fromkeys(v2_hosts)))
 
 
 def _compare_backup(survey: Survey, run: str, data: KeptData) -> Comparison:
@@ -85,11 +91,24 @@ def _compare_backup(survey: Survey, run: str, data: KeptData) -> Comparison:
     # Entries after the last client write are elections and membership changes, which are no loss.
     commit = data.commit or 0
     commit = commit if data.written is None else min(commit, data.written)
+    # A power cut leaves the commit index behind the acknowledged writes.
+    # test_a_write_beyond_the_survivors_log_counts_whatever_the_commit_index_says
+    if fork_that_lost(survey, run, data) is not None:
+        commit = data.written or 0
     # A backup of which only the log or only the database is readable is judged by that part.
     backup = Replica.at(index=commit, revision=(data.revision or 0) - _own_bump(survey, run, data))
     return compare(
         backup, shared, by=By.REVISION | By.COMMIT if serving and data.cluster_id is not None else By.REVISION
     )
+
+
+def fork_that_lost(survey: Survey, run: str, data: KeptData) -> ForkPoint | None:
+    """Return the recovery whose survivor's log lacks a client write of this backup, if its record shows that."""
+    if not survey.serving or data.cluster_id != survey.serving[0].cluster_id or _removed_by_undo(data):
+        return None
+    forks = (fork for fork in _forks_for(survey, run, data.cluster_id) if fork._separates(run, data))
+    first = next(forks, None)
+    return first if first is not None and first.ends_before(data.term or 0, data.written or 0) else None
 
 
 def _why_keys_may_be_its_own(survey: Survey, run: str, data: KeptData, lead: Comparison) -> str:
@@ -139,16 +158,16 @@ def _is_in_line(survey: Survey, run: str, data: KeptData) -> bool:
     # Every revision takes a log entry, unless it was raised.
     entries = (ancestor.index or max(status.commit for status in survey.serving)) - (data.applied or data.commit or 0)
     was_raised = data.revision is not None and ancestor.revision - data.revision > max(0, entries)
-    was_reseeded = data.term is not None and ancestor.term - data.term >= MARGIN
+    was_recovered = data.term is not None and ancestor.term - data.term >= MARGIN
     lost_quorum = len(data.voters - ancestor.voters) > len(data.voters) // 2
-    return not (was_raised or was_reseeded or lost_quorum)
+    return not (was_raised or was_recovered or lost_quorum)
 
 
 def _ancestor_for(survey: Survey, run: str, data: KeptData) -> _Ancestor | None:
     """Return the earliest recorded state that can vouch for a backup, or else the serving cluster. None if none can."""
     itself = _Ancestor(data.revision or 0, data.applied or 0, data.term or 0, data.voters)
     cluster = survey.serving[0].cluster_id if data.cluster_id is None else data.cluster_id
-    forks = fork_points(survey, cluster)
+    forks = _forks_for(survey, run, cluster)
     if _removed_by_undo(data) and any(fork.run == run for fork in forks):
         return itself  # it began at this run's reset, and its lead is counted from there
     inherited = _inherited_by_serving(survey)
@@ -194,7 +213,7 @@ def _own_bump(survey: Survey, run: str, data: KeptData) -> int:
 def _shared_history(survey: Survey, run: str, data: KeptData) -> Replica | Comparison:
     """Return the serving cluster cut off at the resets that separate it from a backup, or UNKNOWN if there is no such point."""
     serving = survey.serving
-    forks = fork_points(survey, serving[0].cluster_id)
+    forks = _forks_for(survey, run, serving[0].cluster_id)
     # Data that an undo took out has the writes of the reset's survivor and then its own, so it forks at that reset.
     own = next((fork for fork in forks if fork.run == run), None) if _removed_by_undo(data) else None
     term = data.term if own is None else own.ended or data.term
@@ -204,14 +223,14 @@ def _shared_history(survey: Survey, run: str, data: KeptData) -> Replica | Compa
     commit = max(status.commit for status in serving)
     for fork in forks:
         if fork is own or fork._separates(run, replace(data, term=term)):
-            if fork.lacks(term):
+            if fork.lacks(term) and not (fork.last and data.terms):
                 reason = _(
                     "run {run} recovered from another member, and this data had advanced without that member",
                     run=fork.run,
                 )
                 return Comparison(Order.UNKNOWN, reason=reason)
             # Writes made after the fork reuse the same revisions and indexes, and replace nothing that was lost there.
-            revision, commit = min(revision, fork.revision), min(commit, fork.index or commit)
+            revision, commit = min(revision, fork.revision), min(commit, fork.shared_index(data.terms) or commit)
     if data.differs is not None and data.differs <= revision:  # a fork that no recorded reset explains
         return Comparison(
             Order.UNKNOWN,
@@ -228,7 +247,7 @@ def _why_incomparable(survey: Survey, run: str, data: KeptData, own: ForkPoint |
         unrecorded.append(run)
     if unrecorded:
         return _("the data that run {unrecorded} recovered from is no longer known", unrecorded=min(unrecorded))
-    if own is None and _overwritten(survey, data):
+    if own is None and _overwritten(survey, data) and fork_that_lost(survey, run, data) is None:
         return _("the running cluster has different data at this copy's last write")
     since = rebootstrapped_since(survey)
     if since is not None or (term or 0) > max(status.raft_term for status in survey.serving):
@@ -275,10 +294,11 @@ def is_original(data: KeptData) -> bool:
 
 @dataclass(frozen=True)
 class ForkPoint:
-    """The position from which a run has reset a cluster. `index`, `ended` and `term` are 0 if they were not recorded.
+    """The position from which a run has reset a cluster. `index`, `ended`, `last` and `term` are 0 if they were not recorded.
 
-    `ended` is the last term of the survivor's log, and `term` the first one of the new log. `stands`: the reset was not
-    undone. `began` is in seconds since the epoch. `survivor` is a member id, and `bump` what the run added to the revision.
+    The survivor's log ended in the term `ended`, at the index `last`. `index` is `last`, or in an older record of a reseed
+    the end of the removals after it. `term` is the first one of the new log. `stands`: the reset was not undone. `began` is
+    in seconds since the epoch. `survivor` is a member id, and `bump` what the run added to the revision.
     """
 
     run: str
@@ -291,6 +311,7 @@ class ForkPoint:
     began: float | None
     survivor: int = 0
     bump: int = 0
+    last: int = field(default=0, kw_only=True)
 
     def _separates(self, run: str, data: KeptData) -> bool:
         """Return whether this reset stands between the serving cluster and a backup that `run` made."""
@@ -304,10 +325,23 @@ class ForkPoint:
         """Return whether a write in that term is missing from the reset, because it came after the survivor's last term."""
         return bool(self.ended) and term is not None and term > self.ended
 
+    def ends_before(self, term: int, index: int) -> bool:
+        """Return whether the survivor's log is known to end before an entry. Raft would discard one of an earlier term."""
+        return bool(self.last and index) and (term, index) > (self.ended, self.last)
+
+    def shared_index(self, terms: Sequence[TermRun]) -> int:
+        """Return the index up to which a log with these terms can agree with the survivor's.
+
+        A leader that was cut off has entries at the end of its log which the others have replaced in a later term.
+        """
+        return min([self.index, *(each.first - 1 for each in terms if self.lacks(each.term))])
+
     def compare(self, node: NodeFacts) -> Comparison:
         """Compare the data of a member that missed the reset with the data that the reset started from."""
         if node.log is not None and self.lacks(last_written_term(node.log)):
             return Comparison(Order.DIVERGED)
+        if node.log is not None and self.ends_before(last_written_term(node.log), node.log.last_write or 0):
+            return Comparison(Order.AHEAD, entries=(node.log.last_write or 0) - self.last)
         return compare(Replica.on_disk(node), Replica.at(revision=self.revision), by=By.REVISION)
 
 
@@ -319,9 +353,23 @@ def fork_points(survey: Survey, cluster: int | None) -> tuple[ForkPoint, ...]:
         if proof is not None and proof.cluster_id == cluster:
             stands = not (keep.undone or keep.undoing)
             began = seconds(keep.pin.started) if keep.pin is not None else None
-            where = (proof.revision, proof.index, proof.ended, proof.term)
-            found[keep.run] = ForkPoint(keep.run, proof.cluster_id, *where, stands, began, proof.member_id, proof.bump)
+            found[keep.run] = _fork_point(keep.run, proof, stands=stands, began=began)
     return tuple(found[run] for run in sorted(found))
+
+
+def _fork_point(run: str, proof: Proof, *, stands: bool, began: float | None) -> ForkPoint:
+    where = (proof.revision, proof.last or proof.index, proof.ended, proof.term)
+    return ForkPoint(run, proof.cluster_id, *where, stands, began, proof.member_id, proof.bump, last=proof.last)
+
+
+def _forks_for(survey: Survey, run: str, cluster: int | None) -> tuple[ForkPoint, ...]:
+    """Return `fork_points`, and those that only this run's manifest still has, because their own run was cleaned."""
+    found = {fork.run: fork for fork in fork_points(survey, cluster)}
+    for manifest in run_of(survey, run).manifests:
+        for earlier, proof in manifest.missed:
+            if proof.cluster_id == cluster:
+                found.setdefault(earlier, _fork_point(earlier, proof, stands=True, began=None))
+    return tuple(found[each] for each in sorted(found))
 
 
 def unrecorded_resets(survey: Survey) -> frozenset[str]:
@@ -350,11 +398,13 @@ def reset_that_lost_writes(survey: Survey, node: NodeFacts, seated: frozenset[in
 def reset_kept_all_writes(survey: Survey, node: NodeFacts) -> bool:
     """Return whether a reset that this member missed kept all of its client writes."""
     log, db = node.log, node.db
-    # The database's revision speaks for the log only if it has applied the last write.
-    if log is None or db is None or log.last_write is None or log.last_write > db.consistent_index:
+    if log is None or db is None or log.last_write is None:
         return False
     first, term = _first_missed_reset(survey, node), last_written_term(log)
-    if first is None or not first.ended or first.ended - term >= MARGIN:  # it had already forked at an earlier reseed
+    if first is None or not first.ended or first.ended - term >= MARGIN:  # it had already forked at an earlier recovery
+        return False
+    # Without the survivor's last index, the database's revision speaks for the log only if it has applied the last write.
+    if log.last_write > db.consistent_index and not (term == first.ended and first.last):
         return False
     return first.compare(node).contained
 
@@ -369,7 +419,9 @@ def _first_missed_reset(survey: Survey, node: NodeFacts) -> ForkPoint | None:
     last = max((run_dir.run for run_dir in node.keeps), default="")
     made = None if node.made is None else node.made - (node.clock_offset or 0.0)
     for each in fork_points(survey, node.log.cluster_id):
-        after = (made is not None and each.began is not None and made >= each.began) or bool(node.log.expelled)
+        # The forced removals in a log may be those of an earlier recovery, so a recorded term takes precedence.
+        records_it = bool(node.log.expelled) and not (each.last and each.term)
+        after = (made is not None and each.began is not None and made >= each.began) or records_it
         if each.stands and each.run > last and not after and not 0 < each.term <= node.log.last.term:
             return each
     return None
@@ -392,7 +444,7 @@ def rebootstrapped_since(survey: Survey) -> str | None:
     revision = max(status.revision for status in survey.serving)
     standing = [each for each in fork_points(survey, survey.serving[0].cluster_id) if each.stands]
     for each in standing:
-        # A later reseed raises the term again. Its survivor's last term shows what the term was before, unless both
+        # A later recovery raises the term again. Its survivor's last term shows what the term was before, unless both
         # runs started from the same position: then no leader was elected between them.
         since = [x for x in standing if x.run > each.run and (x.ended, x.revision) != (each.ended, each.revision)]
         lowest = min([term, *(later.ended for later in since if later.ended)])

@@ -364,6 +364,7 @@ def parse_pin(text: str) -> RunManifest:
             meant=tuple((str(word), str(member)) for word, member in value.get("meant", [])),
             unverified=value.get("unverified") is True,
             removed=tuple(str(name) for name in value.get("removed", [])),
+            missed=tuple((str(run), _proof(proof)) for run, proof in value.get("missed", [])),
             names_only=value.get("names_only") is True,
             method=RESEED if value.get("method") == RESEED else RESET,
             restored=_restored(value.get("restored")),
@@ -392,20 +393,22 @@ def _restored(value: Any) -> Restored | None:
 def parse_proof(text: str) -> Proof:
     """Parse a run's `proof.json`. Raises FormatError."""
     value = json_object(text, "proof.json")
-    return understood(
-        "proof.json",
-        lambda: Proof(
-            revision=int(value["revision"]),
-            hash=int(value["hash"]),
-            compact_revision=int(value["compact_revision"]),
-            member_id=int(value["member_id"]),
-            cluster_id=int(value["cluster_id"]),
-            version=str(value["version"]),
-            term=int(value.get("term", 0)),
-            index=int(value.get("index", 0)),
-            ended=int(value.get("ended", 0)),
-            bump=int(value.get("bump", 0)),
-        ),
+    return understood("proof.json", lambda: _proof(value))
+
+
+def _proof(value: Any) -> Proof:
+    return Proof(
+        revision=int(value["revision"]),
+        hash=int(value["hash"]),
+        compact_revision=int(value["compact_revision"]),
+        member_id=int(value["member_id"]),
+        cluster_id=int(value["cluster_id"]),
+        version=str(value["version"]),
+        term=int(value.get("term", 0)),
+        index=int(value.get("index", 0)),
+        ended=int(value.get("ended", 0)),
+        bump=int(value.get("bump", 0)),
+        last=int(value.get("last", 0)),
     )
 
 

@@ -108,12 +108,14 @@ class V2Left:
     """A log's use of the v2 store, which holds the members in 3.3 to 3.5, and the keys of v2 clients.
 
     `last` is the index of the last v2 request, or 0; up to 3.5 etcd publishes member names that way. `asked` is the
-    index of the last one from a client. `kept` means that the `.snap` contains more than the members.
+    index of the last one from a client, and `written` that of the last one that was no read. `kept` means that the `.snap`
+    contains more than the members.
     """
 
     last: int = 0
     asked: int = 0
     kept: bool = False
+    written: int = field(default=0, kw_only=True)
 
 
 @old_arguments("log", clash=(18, frozenset))
@@ -185,6 +187,11 @@ class Log:
         if version >= (3, 7):
             return self.v2.last > self.snapshot.index
         return version >= (3, 6) and (self.v2.kept or self.v2.asked > self.snapshot.index)
+
+    @property
+    def has_v2_keys(self) -> bool:
+        """Whether clients have keys in the v2 store, or wrote to it in these entries. No database or snapshot holds them."""
+        return self.v2.kept or bool(self.v2.written)
 
     @property
     def terms(self) -> tuple[TermRun, ...]:

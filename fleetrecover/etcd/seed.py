@@ -41,7 +41,7 @@ from fleetrecover.etcd.protobuf import write_varint
 from fleetrecover.language import _
 
 MARGIN = 1_000_000_000
-"""The new term exceeds the highest term on any disk by this much. A log with such a term comes from a reseed."""
+"""The new term exceeds the highest term on any disk by this much. A log with such a term comes from a recovery."""
 REMOVE_NODE = 1
 """raftpb.ConfChangeType: 0 adds a voter, 1 removes, 2 updates, 3 adds a learner."""
 

@@ -380,9 +380,13 @@ class _Stretch:
 
     def left_of_v2(self, kept: bool) -> V2Left:
         """The last requests to the v2 store among these entries; `kept` is what the snapshot says."""
-        asked = max(self.kinds.rfind(kind) for kind in ASKED_V2)
-        last = max(asked, self.kinds.rfind(PUBLISHED_V2))
-        return V2Left(self.first + last if last >= 0 else 0, self.first + asked if asked >= 0 else 0, kept)
+        written = self.last_of(kind for kind in ASKED_V2 if kind != READ_V2)
+        return V2Left(self.last_of((*ASKED_V2, PUBLISHED_V2)), self.last_of(ASKED_V2), kept, written=written)
+
+    def last_of(self, kinds: Iterable[int]) -> int:
+        """Return the index of the last entry of one of these kinds, or 0."""
+        position = max(self.kinds.rfind(kind) for kind in kinds)
+        return self.first + position if position >= 0 else 0
 
     def writes(self) -> int:
         """Count the clients' entries: all but etcd's own and its publications of names and versions."""
@@ -758,18 +762,19 @@ class _Reader:
 # Advancing the commit index
 
 
-def raise_commit(log: Log) -> Append | None:
+def raise_commit(log: Log, term: int = 0) -> Append | None:
     """Build the record that makes `--force-new-cluster` keep the whole log: {term, vote, commit = last index}.
 
-    The reset cuts the log at the commit on disk, which lags behind what was acknowledged. Term and vote stay as they
-    are on disk; only when a torn write left a last entry of a newer term than the hard state's, that term is taken,
-    with no vote. None when commit already is the last index.
+    The reset cuts the log at the commit on disk, which lags behind what was acknowledged. The term rises to `term`,
+    or to that of a last entry which a torn write left without its hard state, and then has no vote. None when nothing
+    would change.
     """
     state = log.hard_state
-    if state.commit >= log.last.index:
+    if state.commit >= log.last.index and term <= state.term:
         return None
-    if log.last.term > state.term:
-        raised = HardState(log.last.term, 0, log.last.index)
+    term = max(term, log.last.term)
+    if term > state.term:
+        raised = HardState(term, 0, log.last.index)
     else:
         raised = HardState(state.term, state.vote, log.last.index)
     body = b"".join(

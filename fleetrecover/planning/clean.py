@@ -68,7 +68,7 @@ def check_kept(survey: Survey, run: str, accepted: AcceptedLoss) -> None:
     """Raise Refused if a backup is ahead of the running cluster, or cannot be compared, unless that loss was accepted."""
     found = ahead_of_serving(survey, run)
     if found.count > accepted.most:
-        loss = AcceptedLoss(found.count, bool(found.unknown)).argument
+        loss = AcceptedLoss(found.count, bool(found.unknown or found.v2_hosts)).argument
         # What a run or its undo took out of service was given up on purpose, and must not replace the live cluster.
         original = ahead_of_serving(survey, run, originals_only=True)
         back = formatted("; {}", way_back(survey, run, original)) if original.count == found.count else ""
@@ -79,6 +79,7 @@ def check_kept(survey: Survey, run: str, accepted: AcceptedLoss) -> None:
                 location=found.where,
                 details=found.told,
             )
+            + (_(". Its v2 keys are the last copy, too") if found.v2_hosts else "")
             + (
                 _(". The loss may be greater ({unknown})", unknown=joined("; ", found.unknown)) if found.unknown else ""
             ),
@@ -87,6 +88,18 @@ def check_kept(survey: Survey, run: str, accepted: AcceptedLoss) -> None:
                 run=run,
                 loss=loss,
                 rollback=back,
+            ),
+        )
+    if found.v2_hosts and not accepted.unknown:
+        raise Refused(
+            _(
+                "the backups on {hosts} hold the last copy of the v2 keys, which no snapshot contains; nothing was removed",
+                hosts=", ".join(found.v2_hosts),
+            ),
+            hint=_(
+                "once the clients have their v2 keys again, accept the loss: `fleetrecover clean {run} --accept-loss {loss}`",
+                run=run,
+                loss=AcceptedLoss(found.count, unknown=True).argument,
             ),
         )
     if found.unknown and not accepted.unknown:

@@ -9,7 +9,8 @@ from fleetrecover.cluster._removed import has_logged_removal
 from fleetrecover.cluster.host_names import naming_of
 from fleetrecover.cluster.instances import leftovers, named_container, original_restart_policy
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.facts import RESET, NodeFacts, RunManifest
+from fleetrecover.cluster.runs import runs_of
+from fleetrecover.facts import RESET, NodeFacts, Proof, RunManifest, Survey
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.plan import RevisionAction
 from fleetrecover.steps import (
@@ -46,7 +47,18 @@ def recovery_manifest(ctx: PlanContext, survivor: str | None) -> RunManifest:
         bump=ctx.bump if decided else None,
         loss_start=start,
         loss_end=end,
+        missed=_missed_recoveries(ctx.survey) if kind is Remedy.REPAIR else (),
     )
+
+
+def _missed_recoveries(survey: Survey) -> tuple[tuple[str, Proof], ...]:
+    """Return the recoveries that some host has missed. Its backup is compared through them, also once they are cleaned."""
+    missed = {}
+    for run in runs_of(survey):
+        proofs = [run_dir.reset_at for __, run_dir in run.dirs if run_dir.finished and run_dir.reset_at]
+        if proofs and proofs[0].last and len(proofs) < len(survey.nodes) and not run.undone_anywhere:
+            missed[run.id] = proofs[0]
+    return tuple(missed.items())
 
 
 def base_manifest(ctx: PlanContext, kind: str, survivor: str) -> RunManifest:

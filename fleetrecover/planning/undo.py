@@ -22,7 +22,7 @@ from fleetrecover.cluster.runs import kind_of, run_of
 from fleetrecover.cluster.supervisors import cannot_hold, made_by_unit, units_of
 from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths
 from fleetrecover.commands.restore import RestoreState
-from fleetrecover.facts import RESTORE, Container, NodeFacts, RunDir, Survey, set_aside_by
+from fleetrecover.facts import RESTORE, Container, NodeFacts, Proof, RunDir, Survey, set_aside_by
 from fleetrecover.language import _, formatted, ngettext
 from fleetrecover.planning._stop_order import leader_last
 from fleetrecover.planning.undo_safety import (
@@ -89,6 +89,7 @@ class UndoPlan:
     lost_objects: Losses | None = None  # set for the prompt only
     lowers_revision: bool = False  # the run had raised it
     was_available: bool | None = None  # whether a restore replaced a cluster that had quorum; None if not recorded
+    lowers_term: bool = field(default=False, kw_only=True)  # the run had raised it
 
     @property
     def blind(self) -> bool:
@@ -117,6 +118,10 @@ class UndoPlan:
                     "the revision goes back down, and watchers then miss writes without any error. Restart the kubelets "
                     "and every other client that watches. Those listed under [kubernetes] restart are restarted for you"
                 )
+            )
+        if self.lowers_term and self.stages:
+            details.append(
+                _("the Raft term goes back down. Restart the clients that reject a lower term, such as Patroni")
             )
         works = self.finished and self.serving and not self.was_available
         if works and self.kind == RESTORE and self.was_available is None:
@@ -237,6 +242,7 @@ def make_undo(survey: Survey, run: str, states: Mapping[str, RestoreState] | Non
         held_back=_instances_held_back(todo, run, starting),
         serves_on=names,
         lowers_revision=_was_bumped(survey, run) or any(note.get("bump") for note in installed),
+        lowers_term=any(proof.term for proof in _proofs(survey, run)),
         was_available=next((note.get("available") for note in installed), None),
         serving=bool(survey.healthy),
         silent=silent_hosts(survey),
@@ -364,10 +370,13 @@ def _is_restored(node: NodeFacts, container: Container, policy: str, *, runs: bo
     return (container.name, container.restart_policy, container.running) == (keep_name, policy, runs)
 
 
+def _proofs(survey: Survey, run: str) -> list[Proof]:
+    return [run_dir.reset_at for node in survey.nodes if (run_dir := node.keep(run)) and run_dir.reset_at]
+
+
 def _was_bumped(survey: Survey, run: str) -> bool:
     """Return whether a recovery has raised the revision."""
-    proofs = (run_dir.reset_at for node in survey.nodes if (run_dir := node.keep(run)) is not None)
-    return any(proof is not None and proof.bump for proof in proofs)
+    return any(proof.bump for proof in _proofs(survey, run))
 
 
 def _stop_clients(survey: Survey, node: NodeFacts, run: str, todo: Sequence[NodeFacts], kind: str) -> list[Step]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import ClassVar
 
 from fleetrecover import limits
@@ -146,7 +146,7 @@ class CopyData(ActionStep):
 class RaiseCommit(Step):
     """Advance the copy's commit index to its last entry, so that the reset keeps every entry.
 
-    `append` is None if the commit index is already there.
+    `append` also raises the Raft term. It is None if there is nothing to change.
     """
 
     words: ClassVar[str] = _("advance the commit index")
@@ -193,6 +193,8 @@ class Quarantine(Step):
     shrinks: bool = False
     boots_once: bool = False
     lists_keys: bool = False  # with `boots_once`: the hash is that of a listing of the keys
+    last: int = field(default=0, kw_only=True)  # the index at which the original's log ends
+    term: int = field(default=0, kw_only=True)  # the copy's raised term; 0 if an earlier attempt has prepared the copy
 
     def explain(self, rt: Runtime) -> Explained:
         etcdctl = " ".join(rt.exec(self.container, (), ("etcdctl",)))

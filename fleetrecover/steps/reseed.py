@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import posixpath
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import ClassVar
 
 from fleetrecover import limits
@@ -169,6 +169,7 @@ class ProveSeed(Step):
     itself: bool = False
     ended: int = 0  # the term in which the original's log ends
     bump: int = 0
+    last: int = field(default=0, kw_only=True)  # the index at which it ends
 
     def afterwards(self) -> Action:
         """Return the action that keeps the booted data as `work/`, or deletes it if it was a copy."""

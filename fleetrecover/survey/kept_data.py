@@ -236,6 +236,8 @@ def _read(
             cluster_id=log.cluster_id,
             member_id=log.node_id,
             voters=log.configuration_at_end.voters,
+            terms=log.terms,
+            has_v2_keys=log.has_v2_keys,
         )
     except InputError as error:
         problems.append(error.message)

@@ -268,3 +268,13 @@ def test_a_later_reset_does_not_hide_a_term_that_went_down(second: RunDir, run: 
 
 def test_without_a_healthy_member_no_rebootstrap_is_detected() -> None:
     assert rebootstrapped_since(beside(away())) is None
+
+
+@pytest.mark.parametrize(("written", "lost"), [(30, None), (31, FIRST_RUN)])
+def test_a_write_that_is_only_in_a_returned_members_wal_is_compared_by_its_index(written, lost):
+    recorded = finished_run_dir(FIRST_RUN, replace(FORK_PROOF, last=30))
+    earlier = (VoterChange(5, 7, joined=False, forced=True),)  # it had survived a recovery before this one
+    wal = replace(log(3, [(4, 32)], commit=25), last_write=written, voter_changes=earlier)
+    there = node(3, wal, db=database(15, applied=25))
+    assert more(there, recorded) == lost
+    assert reset_kept_all_writes(beside(there, recorded), there) is (lost is None)

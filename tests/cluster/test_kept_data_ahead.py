@@ -10,7 +10,7 @@ import pytest
 from fleetrecover.cluster.lineage import BackupLead, ahead_of_serving
 from fleetrecover.cluster.run_data import adopted, backup_is_evidence
 from fleetrecover.diagnosis.data_advice import backup_advice
-from fleetrecover.etcd.log import Log
+from fleetrecover.etcd.log import Log, TermRun
 from fleetrecover.facts import KeptData, NodeFacts, RunDir
 from tests.cluster.builders import FIRST_RUN, FORK_PROOF, NEW_TERM, SECOND_RUN, finished_run_dir
 from tests.fakes.logs import log
@@ -420,3 +420,40 @@ def test_a_runs_backup_is_the_evidence_until_new_data_is_installed(there: NodeFa
 def test_a_run_has_adopted_only_if_its_proven_copy_is_installed(there: NodeFacts, keep: RunDir, is_ours: bool) -> None:
     assert adopted(replace(there, keeps=(keep,)), FIRST_RUN) is is_ours
     assert not adopted(there, FIRST_RUN)
+
+
+RECORDED = replace(FORK_PROOF, index=0, last=30)
+THREE = frozenset({1, 2, 3})
+
+
+def repaired(*earlier: RunDir, missed=(), **more: Any) -> BackupLead:
+    """The lead of a backup that the repair SECOND_RUN made of a member that missed FIRST_RUN."""
+    repair = finished_run_dir(SECOND_RUN, None, kind="repair")
+    repair = replace(repair, pin=replace(repair.pin, missed=missed))
+    found = data(**({"applied": 25, "commit": 27, "voters": THREE, "unmatched": 2} | more))
+    cluster = serves(found=log(1, [(4, 30), (NEW_TERM, 170)]))
+    return beyond(found, *earlier, run=SECOND_RUN, mine=repair, by=cluster)
+
+
+@pytest.mark.parametrize(
+    ("backup", "lead"),
+    [
+        pytest.param({"written": 30}, (0, 0), id="the survivor's last entry"),
+        pytest.param({"written": 31}, (0, 1), id="one more, above the commit index"),
+        pytest.param({"written": 33, "commit": 33}, (0, 3), id="where the cluster's log has another term"),
+        pytest.param({"written": 33, "term": 3}, (0, 0), id="of a deposed leader"),
+        pytest.param(
+            {"written": 29, "term": 5, "terms": (TermRun(4, 1, 27), TermRun(5, 28, 29))},
+            (0, 2),
+            id="of a later leader, at an index that the survivor has too",
+        ),
+    ],
+)
+def test_a_write_beyond_the_survivors_log_counts_whatever_the_commit_index_says(backup, lead):
+    assert count(repaired(finished_run_dir(FIRST_RUN, RECORDED), **backup)) == lead
+    assert count(repaired(missed=((FIRST_RUN, RECORDED),), **backup)) == lead, "after the recovery was cleaned"
+
+
+def test_a_reset_of_an_earlier_release_cannot_vouch_for_writes_that_are_only_in_the_wal():
+    found = repaired(finished_run_dir(FIRST_RUN, replace(RECORDED, last=0, term=0)))
+    assert "may have missed a recovery" in found.unknown[0]

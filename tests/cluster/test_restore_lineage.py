@@ -9,7 +9,9 @@ import pytest
 
 from fleetrecover.cluster.lineage import ahead_of_serving, compare_across_restores, restore_records, revision_bump
 from fleetrecover.cluster.replica import Order
+from fleetrecover.errors import Refused
 from fleetrecover.facts import KeptData, Restored, RunDir, RunManifest, Survey
+from fleetrecover.planning.clean import AcceptedLoss, check_kept
 from tests.fakes import surveys
 from tests.fakes.surveys import members, survey
 
@@ -168,3 +170,16 @@ def test_restores_are_traced_in_whatever_order_they_are_found() -> None:
 
 def test_data_without_writes_has_no_lead() -> None:
     assert lead(serving(FIRST, 1090), KeptData("/d/r1/original", 1, cluster_id=77, written=0)) == (0, 0)
+
+
+def test_clean_keeps_the_last_copy_of_the_v2_keys_after_a_restore():
+    def check(has_v2_keys, accepted):
+        run_dir = kept("r1", ONE, OLD, 50, 60)
+        run_dir = replace(run_dir, kept=(replace(run_dir.kept[0], has_v2_keys=has_v2_keys),))
+        check_kept(serving(FIRST, 50 + BUMP, run_dir), "r1", accepted)
+
+    check(False, AcceptedLoss())
+    with pytest.raises(Refused, match="last copy of the v2 keys") as refusal:
+        check(True, AcceptedLoss(100))
+    assert "`fleetrecover clean r1 --accept-loss unknown`" in refusal.value.hint
+    check(True, AcceptedLoss(unknown=True))

@@ -325,6 +325,7 @@ def test_v2_keys_stop_3_6_and_are_found_before_and_cured_by_their_deletion(
         write(cluster, 12)
         assert read(node)[0].stops((3, 6))
         assert read(node)[0].v2.kept is (snapshots == "10")
+        assert read(node)[0].has_v2_keys
         assert says in dies(cluster, node, binaries.BUILT[0])
         cluster.version = "3.5.30"
         cluster.start(node, "--enable-v2=true", "--snapshot-count=10")

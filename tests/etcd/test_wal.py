@@ -1077,3 +1077,12 @@ def test_a_log_is_not_fetched_again_where_the_same_files_would_be_asked_for(give
     with pytest.raises(SnapshotUnusable):
         load_log({SECOND: 9}, {snap(2, index)[0]: 9 for index in (12, 15)}, fetch)
     assert len(asked) == times
+
+
+def test_a_raised_term_is_written_without_a_vote_even_if_everything_is_committed():
+    [(name, data)] = cluster().state(2, 3, 3).done()
+    log = read_log([(name, data)])
+    assert raise_commit(log, 2) is None
+    append = raise_commit(log, 10**9)
+    raised = read_log([(name, data[: append.offset] + append.data)])
+    assert (raised.hard_state, raised.last) == (HardState(10**9, 0, 3), log.last)

@@ -9,6 +9,7 @@ import pytest
 from fleetrecover import steps as s
 from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.facts import RESEED, RESET
 from fleetrecover.planning.fingerprint import fingerprint
 from fleetrecover.planning.plan import Plan, RevisionAction, RevisionChange
@@ -143,3 +144,19 @@ def test_a_later_plan_of_the_same_survey_has_a_larger_bump_and_the_same_fingerpr
     later = make_plan(fleet.survey(), diagnosis, RecoverOptions(), run="r20270101T000000Z-abcd", started="")
     assert bumps(later) > bumps(plan)
     assert fingerprint(fleet.survey(), later) == fingerprint(fleet.survey(), plan)
+
+
+def test_a_reset_raises_the_term_above_every_known_one():
+    fleet = lost()
+    __, plan = planned(fleet, RecoverOptions(method=RESET))
+    [raising] = [step for step in plan.steps if isinstance(step, s.RaiseCommit)]
+    [isolated] = [step for step in plan.steps if isinstance(step, s.Quarantine)]
+    log = fleet.survey().node(plan.survivor).log
+    assert raising.append.hard_state.term == isolated.term == log.hard_state.term + MARGIN
+    assert (isolated.ended, isolated.last) == (log.last.term, log.last.index)
+
+
+def test_the_undo_of_a_raised_term_names_the_clients_to_restart():
+    fleet = lost()
+    finish(fleet, RecoverOptions(method=RESEED))
+    assert any("the Raft term goes back down" in each for each in make_undo(fleet.survey(), RUN).warnings)

@@ -220,6 +220,7 @@ def kept_data(part: str, disk: Disk) -> Any:
         cluster_id=log.cluster_id,
         member_id=log.node_id,
         voters=log.configuration_at_end.voters,
+        terms=log.terms,
     )
 
 

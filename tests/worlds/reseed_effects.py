@@ -130,7 +130,9 @@ def prove(world: World, host: Host, step: s.ProveSeed) -> Iterator[Effect]:
         told = Proof(
             disk.revision - step.bump, hash(disk.writes) & 0xFFFFFFFF, -1, disk.member, disk.cluster, world.version
         )
-        host.kept[run].proof = replace(told, term=step.term, index=step.index, ended=step.ended, bump=step.bump)
+        host.kept[run].proof = replace(
+            told, term=step.term, index=step.index, ended=step.ended, last=step.last, bump=step.bump
+        )
 
     def end() -> None:
         parts = host.kept[run].parts

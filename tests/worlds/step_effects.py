@@ -315,6 +315,8 @@ def _raise(host: Host, step: s.RaiseCommit) -> None:
             return
         raise _failed(host, "raise-commit: there is no copy")
     disk = raised(parts["partial"]) if step.append is not None else parts["partial"]
+    if step.append is not None:
+        disk = replace(disk, term=step.append.hard_state.term, vote=step.append.hard_state.vote)
     if (*disk.last, disk.commit) != (step.term, step.last, step.last):
         raise _failed(host, f"the copy's log ends at {disk.last}, commit {disk.commit}")
     del parts["partial"]
@@ -373,7 +375,9 @@ def _prove(world: World, host: Host, step: s.Quarantine) -> None:
     record = kept(host, step.paths.run)
     disk = record.parts["booted"]
     told = Proof(disk.revision, hash(disk.writes) & 0xFFFFFFFF, -1, disk.member, disk.cluster, world.version)
-    record.proof = replace(told, revision=told.revision - step.bump, ended=step.ended, bump=step.bump)
+    record.proof = replace(
+        told, revision=told.revision - step.bump, term=step.term, ended=step.ended, last=step.last, bump=step.bump
+    )
 
 
 def _drop_ours(world: World, host: Host, run: str, role: Role) -> None:

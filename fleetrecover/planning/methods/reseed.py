@@ -340,7 +340,16 @@ def _seed_lane(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec, ended: 
     if (pair := ctx.survivor_node.pair) is not None:
         revision = max(revision, pair.revision)
     ask = ProveSeed(
-        *where, boot.container, reseed.log.node_id, revision, reseed.term, reseed.last, itself, ended, ctx.bump
+        *where,
+        boot.container,
+        reseed.log.node_id,
+        revision,
+        reseed.term,
+        reseed.last,
+        itself,
+        ended,
+        ctx.bump,
+        last=reseed.log.last.index,
     )
     if not itself:
         return [boot, made, ask]

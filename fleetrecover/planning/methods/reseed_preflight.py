@@ -173,9 +173,11 @@ def _is_available(survey: Survey, options: RecoverOptions, member: ClusterMember
 
 
 def new_term(survey: Survey) -> int:
-    """Return a term far above any that a reachable disk or running etcd has seen."""
+    """Return a term far above any that a reachable disk or running etcd has seen, or that an earlier recovery began."""
     known: list[int | None] = []
     for node in survey.nodes:
+        # Clients have seen that term, even if the run was undone or its data is given up.
+        known += [run_dir.reset_at.term for run_dir in node.keeps if run_dir.closed and run_dir.reset_at]
         known += [node.log.hard_state.term, node.log.last.term] if node.log is not None else []
         known += [node.status.raft_term] if node.status is not None else []
         known += [node.db.term] if node.db is not None else []

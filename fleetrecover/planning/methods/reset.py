@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Mapping
+from dataclasses import replace
 
 from fleetrecover.cluster.alarms import NOSPACE, alarms_of
 from fleetrecover.cluster.interrupted import post_reset_membership
@@ -39,6 +40,7 @@ from fleetrecover.planning.fencing import (
 from fleetrecover.planning.instances import require_definition, require_instance, start_own_instance
 from fleetrecover.planning.join import hand_over_stage, join_stage, prepare_joiner, select_joiners, update_peer_urls
 from fleetrecover.planning.left_out import back_up_left_out
+from fleetrecover.planning.methods.reseed_preflight import HIGHEST_TERM, new_term
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.run_record import close_stale_runs, discard_name, open_run
 from fleetrecover.planning.space import back_up_to_work_dir, copy_size, probe_reflink, uses_work_dir
@@ -198,18 +200,28 @@ def reset_steps(ctx: PlanContext, node: NodeFacts, run_dir: RunDir | None, paths
         steps.append(KeepData(node.name, paths, data, part=discard_name(ctx, node)))
     proven = run_dir is not None and run_dir.reset and run_dir.proof is not None
     if not proven:
+        term = 0
         # A copy that was booted but not verified may be half reset, so it is made again from the backup.
         if not (run_dir is not None and run_dir.work and not run_dir.booted):
             if not any(isinstance(step, KeepElsewhere) for step in steps):
                 need, reflink = copy_size(ctx, node)
                 first = "" if paths.wal else node.log.segments[0]  # a separate WAL directory is copied whole
                 steps.append(CopyData(node.name, paths, data, need, reflink, quarantine_names(ctx, node), first))
-            last = node.log.last
-            steps.append(RaiseCommit(node.name, paths, data, raise_commit(node.log), last.term, last.index))
-        steps.append(_isolated_reset(ctx, node, node.log, spec, paths, data))
+            last, term = node.log.last, _raised_term(ctx)
+            steps.append(RaiseCommit(node.name, paths, data, raise_commit(node.log, term), last.term, last.index))
+        steps.append(replace(_isolated_reset(ctx, node, node.log, spec, paths, data), term=term))
     # An interruption right after the verification leaves the isolated container behind.
     steps.append(Adopt(node.name, paths, data, quarantine_names(ctx, node)))
     return steps
+
+
+def _raised_term(ctx: PlanContext) -> int:
+    """Return the term in which the reset cluster begins, or 0 if there is no room to raise it.
+
+    The lost members may have held elections, and a client such as Patroni rejects a lower term than it has seen.
+    """
+    term = new_term(ctx.survey)
+    return term if term <= HIGHEST_TERM else 0
 
 
 def _isolated_reset(
@@ -243,6 +255,7 @@ def _isolated_reset(
         NOSPACE in alarms_of([node]),
         bool(ctx.bump) and large and comparable,
         lists_keys,
+        last=log.last.index,
     )
 
 
