@@ -124,6 +124,11 @@ class History:
         return max((n.log.writes for n in self.nodes if n.log is not None and n.log.writes is not None), default=None)
 
     @property
+    def has_v2_keys(self) -> bool:
+        """Whether a log shows keys of the v2 store, which the revision does not count."""
+        return any(node.log.has_v2_keys for node in self.nodes if node.log is not None)
+
+    @property
     def exact(self) -> bool:
         """Whether `revision` is exact and not only a lower bound."""
         return self.empty or all(Replica.of(node).revision_is_exact for node in self.nodes)
@@ -157,6 +162,7 @@ class History:
                     ", {writes:,} write in the WAL", ", {writes:,} writes in the WAL", self.writes, writes=self.writes
                 )
             )
+        parts.append(_(", v2 keys (not compared)") if self.has_v2_keys else "")
         parts.append(_(", empty") if self.empty else "")
         parts.append(_(", created {time}", time=iso(self.made)) if self.made is not None else "")
         return joined("", parts)
@@ -313,6 +319,9 @@ def best_history(sides: Sequence[History]) -> History | None:
 
     order = sorted(sides, key=rank, reverse=True)
     level = len(order) > 1 and rank(order[0]) == rank(order[1])
+    # A few v2 heartbeats make a longer log than all the keys that the other side has.
+    if len(order) > 1 and order[1].has_v2_keys and order[0].revision == order[1].revision:
+        return None
     return None if level else order[0]
 
 

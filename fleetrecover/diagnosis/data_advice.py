@@ -169,6 +169,8 @@ def continue_from_advice(
             undo=undo_without(survivors[silent], silent),
         )
     best = best_history(sides) if len(able) > 1 and not level else None
+    if best is None and not level and all(side.has_v2_keys and side.made for side in able):
+        able = sorted(able, key=lambda side: side.made or 0)  # members that were wiped have the younger WAL
     ways = [
         suggest(
             N_("to recover from {names} (ahead): {steps}") if side is best else N_("to recover from {names}: {steps}"),

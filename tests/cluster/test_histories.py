@@ -27,7 +27,7 @@ from fleetrecover.cluster.replica import (
 from fleetrecover.diagnosis.data_advice import conflict_advice, move_away
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.histories import ahead_of_cluster_finding, two_clusters, two_histories
-from fleetrecover.etcd.log import Log
+from fleetrecover.etcd.log import Log, V2Left
 from fleetrecover.facts import NodeFacts, Proof, Restored, RunDir, RunManifest
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, database, members, node, status, survey
@@ -493,3 +493,17 @@ def test_an_empty_member_has_diverged_if_it_applied_entries_that_the_cluster_lac
     assert not is_empty_but_diverged(survey(there), there), "nothing serves"
     full = replace(there, db=database(2, applied=applied))
     assert not is_empty_but_diverged(survey(full, serving), full), "that is for a person to decide"
+
+
+def test_a_longer_log_does_not_put_a_side_ahead_of_one_with_v2_keys():
+    def side(number, count, made, v2):
+        wal = replace(written(number, count), v2=v2)
+        return History((node(number, wal, db=database(1), made=made, containers=DOWN),))
+
+    wiped, old = side(2, 151, 2000.0, V2Left(written=151)), side(1, 61, 1000.0, V2Left(kept=True))
+    assert best_history([wiped, old]) is None
+    assert "v2 keys (not compared)" in old.told()
+    advice = conflict_advice(survey(*old.nodes, *wiped.nodes), [wiped, old])
+    assert advice.index("from etcd1") < advice.index("from etcd2") and "(ahead)" not in advice
+    health_checks = side(1, 61, 1000.0, V2Left(asked=61))
+    assert best_history([wiped, health_checks]) is wiped
