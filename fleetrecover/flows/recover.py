@@ -27,6 +27,7 @@ from fleetrecover.errors import (
     Unreachable,
 )
 from fleetrecover.facts import Survey
+from fleetrecover.flows._locks import with_leased_keys
 from fleetrecover.flows.losses import losses_of_choice
 from fleetrecover.flows.observe import RecoverEnvironment, concluded, look, look_after_stop
 from fleetrecover.flows.recover_run import RecoveryRun
@@ -120,6 +121,7 @@ class _Recover(Flow[Planned, RecoveryReport]):
 
     def confirm(self, seen: Observation[Planned]) -> None:
         diagnosis, plan = seen.plan
+        plan = with_leased_keys(plan, seen.survey, self.env.transport)
         self.env.confirm(seen.survey, diagnosis, replace(plan, lost_objects=seen.losses, exact=self.saved is not None))
 
     def compare(self, agreed: Observation[Planned], fresh: Observation[Planned]) -> None:

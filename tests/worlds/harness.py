@@ -254,7 +254,7 @@ class Clock:
 _IN_OBSERVE: dict[str, Any] = {"take_survey": survey_of, "take_hashes": hashes_of}
 _IN_OBSERVE |= {"new_run": Clock.new_run, "now": Clock.now}
 _IN_OBSERVE |= {"with_fuller_snapshots": lambda survey, *_: survey}  # a world has no snapshots
-_IN_RECOVER: dict[str, Any] = {"drop_dead_holds": nothing}
+_IN_RECOVER: dict[str, Any] = {"drop_dead_holds": nothing, "with_leased_keys": lambda plan, *_: plan}
 _IN_RECOVER |= dict.fromkeys(("diagnosis_document", "plan_document", "report_document"), nothing)
 _IN_UNDO: dict[str, Any] = {"take_survey": survey_of, "Driver": Hands, "look_at_kept": kept_of}
 _IN_UNDO |= {"stages_document": nothing}
