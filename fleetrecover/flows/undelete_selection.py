@@ -188,7 +188,7 @@ def _with_late_changes(plan: UndeletePlan, history: OpenHistory, options: Undele
     return replace(plan, cautions=(*plan.cautions, *cautions))
 
 
-def _in_snapshot(snapshot: OpenHistory, moment: Moment | None) -> int | None:
+def revision_in_snapshot(snapshot: OpenHistory, moment: Moment | None) -> int | None:
     """Return a snapshot's last revision that is not after a moment; None if it has only later ones."""
     keys = snapshot.keys
     if moment is None:
@@ -200,6 +200,9 @@ def _in_snapshot(snapshot: OpenHistory, moment: Moment | None) -> int | None:
             return None
         revision = keys.last if moment.time.timestamp() > ended + _SLOW_TICK else snapshot.since(moment)
     return min(revision, keys.last) if revision >= keys.first else None
+
+
+_in_snapshot = revision_in_snapshot
 
 
 def has_lost_keys(
