@@ -28,7 +28,7 @@ from fleetrecover.survey.live import RunningMember
 
 _ATTEMPTS = 10
 _CHANGED_AGAIN = _(
-    "another client changed it after it was written. Stop that operator or GitOps tool, then run the command with --replace"
+    "another client changed it after it was written. Stop that operator or GitOps tool, then run the same command again"
 )
 
 
@@ -42,7 +42,8 @@ def _contended() -> StoppedPartWay:
 class KeyWriter:
     """Writes through one member. It collects the keys that it `created`, and the last revision of each that it `replaced`.
 
-    `check_pause` raises if the controllers may be running again.
+    `check_pause` raises if the controllers may be running again. `displaced` has the live value of each replaced object,
+    until `watch` has `put_back` that one.
     """
 
     driver: Driver
@@ -52,10 +53,12 @@ class KeyWriter:
     created: set[bytes] = field(default_factory=set)
     replaced: dict[bytes, int] = field(default_factory=dict)
     check_pause: Callable[[], None] = field(default=lambda: None, kw_only=True)
+    displaced: dict[bytes, bytes] = field(default_factory=dict, kw_only=True, repr=False)
+    put_back: set[bytes] = field(default_factory=set, kw_only=True)
 
     def write(self, plan: UndeletePlan) -> None:
         """Write the plan's keys in its order. Raises RemoteError, StoppedPartWay."""
-        self._reserve_node_ports(plan.writes)
+        self._reserve_node_ports(plan)
         due = time.monotonic() + limits.TELL_AFTER
         for conflict, group in groupby(plan.writes, lambda write: plan.replaces.get(write.key)):
             if conflict is not None:
@@ -102,14 +105,48 @@ class KeyWriter:
             value = plan.value(self.history, conflict.earlier, now.value)
             if self._commit(commands.replaces(key, value, now.revision)):
                 self.replaced[key] = now.revision
+                if objects.name_of(key) is not None:
+                    self.displaced[key] = now.value
                 return
 
-    def _reserve_node_ports(self, writes: Sequence[KeyWrite]) -> None:
+    def watch(self, seconds: float, sleep: Callable[[float], None]) -> None:
+        """Wait, and meanwhile put back the live version of each replaced object that Kubernetes deletes.
+
+        The earlier version can refer to something that is gone, such as a token to its ServiceAccount's old uid.
+        """
+        left = seconds
+        while True:
+            if self._put_back_deleted():
+                left = limits.CONTROLLERS_SETTLE  # the final check must see whether that version stays
+            if left <= 0:
+                return
+            sleep(limits.POLL)
+            left -= limits.POLL
+
+    def _put_back_deleted(self) -> bool:
+        deleted = sorted(self.displaced.keys() - self.member.existing(self.displaced))
+        for key in deleted:
+            value = self.displaced.pop(key)
+            if not self._has_containers(key):  # it went with those, and not because of our write
+                continue
+            self.driver.journal.write("put-back", name=key_name(key), revision=self.replaced[key])
+            if self._commit(commands.creates([(key, value)])):
+                self.put_back.add(key)
+        return bool(deleted)
+
+    def _has_containers(self, key: bytes) -> bool:
+        # A built-in kind has never had a definition.
+        needed = [each for each in objects.containers_of(key) if any(self.history.versions(each))]
+        live = self.member.values(needed)
+        return len(live) == len(needed) and not any(map(objects.is_terminating, live.values()))
+
+    def _reserve_node_ports(self, plan: UndeletePlan) -> None:
         """Mark the services' node ports as taken. The API server would hand them out for up to three more minutes."""
         ports: set[str] = set()
-        for write in writes:
-            if write.key.startswith(SERVICES):
-                ports |= objects.node_ports(self.history.value(write))
+        services = [write for write in plan.writes if write.key.startswith(SERVICES)]
+        live = self.member.values(write.key for write in services if write.key in plan.replaces)
+        for write in services:
+            ports |= objects.node_ports(plan.value(self.history, write, live.get(write.key, b"")))
         if not ports:
             return
         for __ in range(_ATTEMPTS):

@@ -1,7 +1,8 @@
 """An object's content: all that a user sets, without its identity, its status and what the cluster assigns to it.
 
 The same rules compare two versions (`changed_parts`) and write an earlier one over a live object (`as_update`). An object
-therefore has the wanted content once it is written. `kind` is the plural, and empty for a key that is not Kubernetes'.
+therefore has the wanted content once it is written, apart from the live values that stay (`_kept.py`). `kind` is the plural,
+and empty for a key that is not Kubernetes'.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
+from fleetrecover.cluster._definitions import defined_versions, record_storage_version, stored_versions
 from fleetrecover.cluster._encoding import (
     MAGIC,
     MALFORMED,
@@ -27,6 +29,7 @@ from fleetrecover.cluster._encoding import (
     text,
     with_fields,
 )
+from fleetrecover.cluster._kept import keep_live
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import protobuf
 
@@ -167,7 +170,7 @@ def fixed_fields(kind: str, then: bytes, now: bytes) -> list[str]:
     """Return the fields that differ between two readable versions, and that no update can put back."""
     if kind.startswith("customresourcedefinitions."):
         return _fixed_in_definition(then, now)
-    then = _with_assigned(kind, then, now)
+    then = _with_assigned(kind, keep_live(kind, then, now).value, now)
     paths = dict(_FIXED.get(kind, {}))
     if kind in _IMMUTABLE and fields(now, _IMMUTABLE[kind]) == [b"1"]:  # kubelets no longer watch it
         paths |= {"data": (2,), "immutable": (_IMMUTABLE[kind],)}
@@ -178,13 +181,11 @@ def fixed_fields(kind: str, then: bytes, now: bytes) -> list[str]:
 def _fixed_in_definition(then: bytes, now: bytes) -> list[str]:
     """Resources that are stored in another scope or version could no longer be read."""
     try:
-        old, new = json.loads(then)["spec"], json.loads(now)
-        served = {old.get("version"), *(each["name"] for each in old.get("versions") or ())}
-        if old.get("scope") != new["spec"].get("scope"):
+        if json.loads(then)["spec"].get("scope") != json.loads(now)["spec"].get("scope"):
             return ["spec.scope"]
-        return [] if served.issuperset(new.get("status", {}).get("storedVersions") or ()) else ["spec.versions"]
     except MALFORMED:
         return ["spec"]
+    return [] if set(stored_versions(now)) <= (defined_versions(then) or set()) else ["spec.versions"]
 
 
 def _with_assigned(kind: str, then: bytes, now: bytes) -> bytes:
@@ -225,7 +226,7 @@ def as_update(kind: str, then: bytes, now: bytes) -> bytes:
     """
     if is_opaque(kind, then) or is_opaque(kind, now):
         return then
-    then = _with_assigned(kind, then, now)
+    then = _with_assigned(kind, keep_live(kind, then, now).value, now)
     meta = _updated_metadata(metadata_document(then), metadata_document(now))
     if not then.startswith(MAGIC):
         document = json.loads(then)
@@ -233,6 +234,8 @@ def as_update(kind: str, then: bytes, now: bytes) -> bytes:
         document.pop("status", None)
         if not now.startswith(MAGIC) and "status" in (live := json.loads(now)):
             document["status"] = live["status"]
+        if kind.startswith("customresourcedefinitions."):
+            record_storage_version(document)
         return json_value(document)
     annotations = sorted(meta["annotations"].items())
     updated: dict[MetaField, list[Any]] = {

@@ -32,6 +32,7 @@ class MetaField(IntEnum):
     ANNOTATIONS = 12
     OWNER_REFERENCES = 13
     FINALIZERS = 14
+    MANAGED_FIELDS = 17
 
 
 class OwnerField(IntEnum):

@@ -19,6 +19,7 @@ from fleetrecover.cluster._encoding import (
     metadata_document,
     with_fields,
 )
+from fleetrecover.cluster._kept import keep_live
 from fleetrecover.cluster.losses import REGISTRY, Effect, classify
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import protobuf
@@ -161,6 +162,12 @@ def containers_of(key: bytes) -> list[bytes]:
     return keys
 
 
+def definition_of(key: bytes) -> bytes:
+    """Return the key that the definition of a custom resource has; empty for a kind that can have none."""
+    kind = kind_of(key)
+    return DEFINITIONS + kind.encode() if "." in kind else b""
+
+
 @dataclass(frozen=True)
 class ObjectMetadata:
     """An object's uid, whether its deletion has begun, its owners' uids, and the one among them that controls it."""
@@ -262,7 +269,8 @@ def _lacking_parts(key: bytes, then: bytes, now: bytes) -> tuple[str, ...]:
     """Return the parts of an earlier version that the live object does not have."""
     if key.startswith(VOLUMES) and loses_its_data(then) and not loses_its_data(now):
         then = with_retain(then)  # as `undelete` writes it, and as `history` advises
-    found = _content.changed_parts(kind_of(key), then, now)
+    kind = kind_of(key)
+    found = _content.changed_parts(kind, keep_live(kind, then, now).value, now)
     # A new claim can name the old volume, but that volume waits for the old claim's uid.
     is_unbound = key.startswith(CLAIMS) and phase(then) == "Bound" and phase(now) != "Bound"
     if not found and is_unbound and metadata_or_empty(then).uid != metadata_or_empty(now).uid:
@@ -308,6 +316,11 @@ def loses_its_data(volume: bytes) -> bool:
 def is_readable(value: bytes) -> bool:
     """Return whether the spec of a built-in object can be read, which an encrypted one's cannot."""
     return bool(fields(value, SPEC))
+
+
+def is_encrypted(key: bytes, value: bytes) -> bool:
+    """Return whether this is a Kubernetes object of which nothing can be read."""
+    return name_of(key) is not None and metadata(value) is None
 
 
 def with_retain(volume: bytes) -> bytes:

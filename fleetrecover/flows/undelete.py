@@ -6,7 +6,7 @@ No key is deleted, and only `--replace` overwrites an object. Repeating the comm
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Any
@@ -19,13 +19,16 @@ from fleetrecover.apply.events import Events
 from fleetrecover.apply.undelete import KeyWriter, holds_soon, read_back, unbound_claims
 from fleetrecover.cluster.distributions import lacks_binaries
 from fleetrecover.cluster.losses import REGISTRY, Losses
-from fleetrecover.cluster.objects import NAMESPACES
+from fleetrecover.cluster.objects import NAMESPACES, is_encrypted
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.commands.kubernetes import EncryptionKeys, encryption_keys
 from fleetrecover.diagnosis.advice import refuse_without_rights
 from fleetrecover.diagnosis.suggestions import Rerun
-from fleetrecover.errors import CheckFailed, InputError, Refused
+from fleetrecover.errors import CheckFailed, Refused
+from fleetrecover.etcd.history import KeyWrite
 from fleetrecover.facts import Survey
+from fleetrecover.flows._earlier_snapshots import advice_for_objects, advising_snapshots, open_snapshot
+from fleetrecover.flows._undelete_advice import with_note_on_created, with_replace_commands
 from fleetrecover.flows.history import HistoryReader, OpenHistory, history_reader
 from fleetrecover.flows.session import (
     CHANGED,
@@ -38,12 +41,9 @@ from fleetrecover.flows.session import (
     unless_held,
 )
 from fleetrecover.flows.undelete_selection import (
-    FROM_A_SNAPSHOT,
     Selection,
     UndeleteOptions,
-    _in_snapshot,
     _with_late_changes,
-    has_lost_keys,
     select,
     with_rest_of_rows,
 )
@@ -53,16 +53,17 @@ from fleetrecover.planning.undelete import UndeletePlan, key_name, plan_undelete
 from fleetrecover.planning.undelete_rules import Obstacle
 from fleetrecover.remote import look_at
 from fleetrecover.runtime import runtime_of
-from fleetrecover.snapshots.finder import SnapshotFinder
 from fleetrecover.snapshots.kubernetes import encryption_key
 from fleetrecover.snapshots.transfer import Progress, silent
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.live import RunningMember
 from fleetrecover.survey.reader import NodeReader
-from fleetrecover.util.moments import Moment
-from fleetrecover.util.signals import scratch
 
 _DELETED_SINCE = Obstacle("deleted-since", _("they were deleted while this command ran. Run it again"))
+_PUT_BACK = _(
+    "Kubernetes deleted the earlier version, so the live one was put back. The earlier one may refer to an owner or a "
+    "ServiceAccount that is gone"
+)
 
 
 @dataclass(frozen=True)
@@ -72,6 +73,7 @@ class UndeleteReport:
     `overtaken` counts the keys that someone else wrote first. `replaced` has the last revision of each replaced object.
     `pauses` are the hosts whose controller managers pause, and `unpaused` says why they cannot. `pause_seconds` lasts until
     one of them leads again, and is None if none did. `pause_steps` say how to pause them by hand.
+    `unjudged` says that no controller manager ran to see an encrypted replacement.
     """
 
     plan: UndeletePlan
@@ -87,6 +89,7 @@ class UndeleteReport:
     unpaused: str = ""
     pause_seconds: float | None = None
     pause_steps: tuple[str, ...] = field(default=(), kw_only=True)
+    unjudged: bool = field(default=False, kw_only=True)
 
     @property
     def created(self) -> int:
@@ -116,18 +119,18 @@ def undelete(means: UndeleteEnvironment, options: UndeleteOptions) -> UndeleteRe
     namespaces = [each.namespace for each in (options.wanted, *options.more) if each.namespace]
     refuse_terminating(member, [NAMESPACES + name.encode() for name in namespaces])  # before the long work
     with history_reader(survey, means.transport, means.events, means.progress) as reader:
-        history = _open_history(means, reader, options)
+        history = _open_history(reader, options)
         if options.at is not None and options.at.time and history.clock_warning:
             means.events.note(history.clock_warning)
-        try:
+        with advising_snapshots(reader, history, options):
             selection = select(history, options, member)
-        except Refused as error:
-            if error.hint is FROM_A_SNAPSHOT and history.unpaired:
-                error.hint = _snapshot_hint(means, reader, list(history.unpaired), options, member)
-            raise
         moment = max(revision for __, revision in selection.parts)
         controllers = find_controllers(member, history=history.keys, moment=moment)
-        return carry_out(_Undelete(means, options, survey, history, selection, controllers), means)
+        report = carry_out(_Undelete(means, options, survey, history, selection, controllers), means)
+        if advice := advice_for_objects(reader, history, options):
+            caution = _("the history has no earlier version, but a snapshot has another. {advice}", advice=advice)
+            report = replace(report, plan=replace(report.plan, cautions=(*report.plan.cautions, caution)))
+        return report
 
 
 def _survey(env: UndeleteEnvironment) -> Survey:
@@ -147,55 +150,13 @@ def _survey(env: UndeleteEnvironment) -> Survey:
     return survey
 
 
-def _open_history(env: UndeleteEnvironment, reader: HistoryReader, options: UndeleteOptions) -> OpenHistory:
+def _open_history(reader: HistoryReader, options: UndeleteOptions) -> OpenHistory:
     if options.snapshot:
-        return _open_snapshot(env, reader, options.snapshot)
+        return open_snapshot(reader, options.snapshot)
     prefix, registry = options.wanted.prefix, REGISTRY.encode()
     if prefix is not None and not prefix.startswith(registry) and not registry.startswith(prefix):
         return reader.widest(options.at)
     return reader.complete(options.at)  # an object's dependency can have been deleted before the last compaction
-
-
-def _open_snapshot(env: UndeleteEnvironment, reader: HistoryReader, name: str) -> OpenHistory:
-    with scratch() as directory:
-        finder = SnapshotFinder(env.fleet, env.transport, env.events, env.progress)
-        return reader.alone(finder.fetch(name, directory)[1])
-
-
-def _snapshot_hint(
-    env: UndeleteEnvironment,
-    reader: HistoryReader,
-    names: Sequence[str],
-    options: UndeleteOptions,
-    member: RunningMember,
-) -> str:
-    """Return the command for the newest of these snapshots that has the lost objects. This ends the open history."""
-    unreadable = []
-    later = None
-    for name in reversed(names):
-        env.events.note(_("looking for the objects in snapshot {name}", name=name))
-        try:
-            snapshot = _open_snapshot(env, reader, name)
-        except (InputError, Refused) as error:
-            env.events.note(error.problem)
-            unreadable.append(name)
-            continue
-        revision = _in_snapshot(snapshot, options.at)
-        if not has_lost_keys(snapshot.keys, options, member, at=revision):
-            continue
-        at = Moment(revision) if revision and revision < snapshot.keys.last else None
-        command = replace(options, at=at, snapshot=name).command(revision or 0)
-        if revision is not None:
-            return _("`{undelete}` takes the objects from that snapshot alone", undelete=command)
-        later = command
-    if later is not None:
-        return _(
-            "only a snapshot from after that moment has other versions than the cluster. `{undelete}` takes those",
-            undelete=later,
-        )
-    if unreadable:
-        return _("no readable snapshot has the missing objects; {names} could not be read", names=", ".join(unreadable))
-    return _("no earlier snapshot has the missing objects; --from also takes a file")
 
 
 @dataclass(frozen=True)
@@ -259,6 +220,7 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
         )
         plan = _with_late_changes(plan, self.history, self.options)
         plan = with_rest_of_rows(plan, self.history, self.options, self.selection, member)
+        plan = with_replace_commands(with_note_on_created(plan, self.options), self.history, self.options)
         if self.options.dry_run:
             return NothingToDo(self.report(plan, "dry-run"))
         if not plan.writes and not self.controllers.left_paused:
@@ -293,22 +255,35 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
         with paused(driver, seen.run, report.pauses, command) as check_pause:
             writer = KeyWriter(driver, member, seen.run, self.history.keys, check_pause=check_pause)
             writer.write(plan)
-        if report.pauses and self.await_leader(witness):
-            report = replace(report, pause_seconds=round(time.monotonic() - begun, 1))
-        if report.pauses or report.unpaused:
+        if report.pauses:
+            env.events.note(_("kube-controller-manager is started; waiting for its leader election"))
+            if self.await_leader(witness):
+                report = replace(report, pause_seconds=round(time.monotonic() - begun, 1))
+        # No guess can show what an unreadable value refers to, so the controllers judge each such replacement.
+        is_blind = any(self.is_encrypted(plan.replaces[key].earlier) for key in writer.replaced)
+        waits = bool(report.pauses or report.unpaused or is_blind)
+        if waits:
             env.events.note(_("checking what the controllers do with the objects"))
-            env.sleep(limits.CONTROLLERS_SETTLE)
+        if is_blind and not report.pauses and not self.await_leader(witness):
+            report = replace(report, unjudged=True)
+        writer.check_pause = lambda: None  # the pause is over
+        writer.watch(limits.CONTROLLERS_SETTLE if waits else 0, env.sleep)
 
+        plan = _with_put_back(plan, witness.existing(writer.put_back))
+        replaced = {key: revision for key, revision in writer.replaced.items() if key in plan.replaces}
         written = writer.created | writer.replaced.keys()
-        report = replace(report, overtaken=len(plan.writes) - len(written), replaced=writer.replaced)
+        overtaken = len(seen.plan.writes) - len(written)
+        report = replace(report, plan=plan, overtaken=overtaken, replaced=replaced)
         return self.checked(report, witness, written)
+
+    def is_encrypted(self, write: KeyWrite) -> bool:
+        return is_encrypted(write.key, self.history.keys.value(write))
 
     def await_leader(self, member: RunningMember) -> bool:
         """Wait until a controller manager renews the leader's Lease, which first has to expire. Return whether one did."""
         before = member.values([LEADER_LEASE])
         if not before:  # they run without an election
             return True
-        self.means.events.note(_("kube-controller-manager is started; waiting for its leader election"))
         return holds_soon(lambda: member.values([LEADER_LEASE]) != before, self.means.sleep)
 
     def checked(self, report: UndeleteReport, witness: RunningMember, written: set[bytes]) -> UndeleteReport:
@@ -320,6 +295,7 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
         vanished, conflicts = read_back(witness, keys, expected, written, plan=plan)
         deleted, changed = read_back(witness, keys, plan.equal if plan.writes else (), set())
         plan = replace(plan, conflicts=(*plan.conflicts, *conflicts, *changed))
+        plan = with_replace_commands(plan, self.history, self.options)
         if deleted:
             plan = plan.leaving_out(set(deleted), _DELETED_SINCE)
         report = replace(report, plan=plan, vanished=tuple(vanished), unbound=tuple(unbound))
@@ -335,12 +311,21 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
         # The error takes the place of the result's screen.
         if others := [key_name(each.earlier.key) for each in result.plan.conflicts]:
             failures.append(_("made again or overwritten: {names}", names=", ".join(others)))
+        for each in result.plan.conflicts:
+            if each.protected is _PUT_BACK:
+                failures.append(formatted("{}: {}", key_name(each.earlier.key), _PUT_BACK))
         for obstacle, keys in result.plan.missing.items():
             failures.append(formatted("{}: {}", ", ".join(map(key_name, keys)), obstacle.reason))
         failures += result.plan.cautions
         for key, revision in result.replaced.items():
             failures.append(_("the replaced {name} is at revision {revision}", name=key_name(key), revision=revision))
-        if result.vanished:
+        vanished = [write for write in (*result.plan.writes, *result.plan.back) if write.key in result.vanished]
+        if any(map(self.is_encrypted, vanished)):
+            hint = _(
+                "Kubernetes deletes an encrypted object whose owner or ServiceAccount is gone or was made again, so create "
+                "that one anew. If an operator or GitOps tool deleted it, stop that and run the same command again"
+            )
+        elif result.vanished:
             hint = _("stop any operator or GitOps tool that deletes them, then run the same command again")
         elif result.unbound:
             hint = _("`kubectl get pv` shows whether the old volumes exist, and which claims they have")
@@ -349,9 +334,19 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
         raise CheckFailed(joined("; ", failures), hint=hint)
 
 
+def _with_put_back(plan: UndeletePlan, keys: set[bytes]) -> UndeletePlan:
+    """Return the plan in which these keys, which have their live versions again, are conflicts and no longer writes."""
+    return replace(
+        plan,
+        writes=tuple(write for write in plan.writes if write.key not in keys),
+        replaces={key: each for key, each in plan.replaces.items() if key not in keys},
+        conflicts=(*plan.conflicts, *(replace(plan.replaces[key], protected=_PUT_BACK) for key in sorted(keys))),
+    )
+
+
 def _failures(report: UndeleteReport) -> list[str]:
     failures: list[str] = []
-    if report.pauses and report.pause_seconds is None:
+    if report.unjudged or (report.pauses and report.pause_seconds is None):
         failures.append(_("no controller manager became the leader, so the result is unknown"))
     if report.vanished:
         names = ", ".join(map(key_name, report.vanished))

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
-from dataclasses import dataclass
+from collections.abc import Callable, Collection, Iterable, Mapping
+from dataclasses import dataclass, field
 from functools import cached_property
 
 from fleetrecover.cluster import _content, helm, objects
+from fleetrecover.cluster._definitions import changed_under_transition_rules, has_transition_rules
 from fleetrecover.cluster._encoding import MALFORMED, metadata_document
+from fleetrecover.cluster._kept import keep_live
 from fleetrecover.cluster.dependencies import _was_erased, surviving_volume
 from fleetrecover.cluster.losses import REGISTRY
 from fleetrecover.cluster.objects import CLAIMS, CONFIG_MAPS, DEFINITIONS, SECRETS, VOLUMES, ObjectName, name_of
@@ -15,8 +17,49 @@ from fleetrecover.commands.history import batches
 from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.diagnosis.terminating import kubectl, retain_command
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
-from fleetrecover.language import _
+from fleetrecover.language import _, joined
 from fleetrecover.planning.undelete_rules import RunningCluster
+
+_BY_HAND = _("Edit it by hand. Deleting it can destroy data.")
+
+
+@dataclass(frozen=True)
+class Rehearsal:
+    """What `undelete` would do for an object after its deletion: fail for the `obstacle`, or need to `include` these keys."""
+
+    obstacle: str = ""
+    include: tuple[bytes, ...] = ()
+
+
+@dataclass(frozen=True)
+class ClusterAfter:
+    """The cluster after a plan's `writes`, and after the operator has deleted the keys that are `gone`.
+
+    `written` returns what a write puts in place of the given value.
+    """
+
+    cluster: RunningCluster
+    writes: Mapping[bytes, KeyWrite]
+    written: Callable[[KeyWrite, bytes], bytes]
+    gone: Collection[bytes]
+
+    def existing(self, keys: Iterable[bytes]) -> set[bytes]:
+        """Return the keys that will exist."""
+        asked = set(keys).difference(self.gone)
+        return self.cluster.existing(asked) | asked.intersection(self.writes)
+
+    def values(self, keys: Iterable[bytes]) -> Mapping[bytes, bytes]:
+        """Return the values of the keys that will exist."""
+        asked = set(keys).difference(self.gone)
+        found = dict(self.cluster.values(asked))
+        for key in asked.intersection(self.writes):
+            found[key] = self.written(self.writes[key], found.get(key, b""))
+        return found
+
+    def keys_under(self, prefix: bytes) -> Iterable[bytes]:
+        """Return the keys with a prefix that will exist."""
+        keys = {*self.cluster.keys_under(prefix), *(key for key in self.writes if key.startswith(prefix))}
+        return sorted(keys.difference(self.gone))
 
 
 @dataclass
@@ -26,9 +69,38 @@ class Protections:
     history: KeyHistory
     cluster: RunningCluster
     snapshot: str = ""
+    _definitions: dict[bytes, bytes] = field(default_factory=dict, init=False, repr=False)
 
-    def reason(self, write: KeyWrite, now: bytes) -> str:
+    def reason(self, write: KeyWrite, now: bytes, *, is_named: bool) -> str:
         """Return why `--replace` leaves a live object alone; empty if it can take the earlier version as an update."""
+        reason = self._reason_if_validated(write, now) or self._reason_if_fixed(write, now)
+        if not reason and write.key.startswith(DEFINITIONS) and not is_named:
+            return _(
+                "--replace takes a definition only if --object names it, because live resources can lose the fields that "
+                "the earlier schema lacks"
+            )
+        return reason
+
+    def _reason_if_validated(self, write: KeyWrite, now: bytes) -> str:
+        """A rule with `oldSelf` can forbid a change, such as a database's downgrade. Only the API server can evaluate it."""
+        place = objects.definition_of(write.key)
+        if place and place not in self._definitions:
+            self._definitions[place] = self.cluster.values([place]).get(place, b"")
+        definition = self._definitions.get(place)
+        if not definition or not (objects.is_encrypted(place, definition) or has_transition_rules(definition)):
+            return ""
+        then = keep_live(objects.kind_of(write.key), self.history.value(write), now).value
+        changed = changed_under_transition_rules(definition, then, now)
+        if changed is None:
+            return _("--replace leaves it, because encryption hides whether its definition allows that change")
+        if changed:
+            return _(
+                "--replace leaves it, because its definition has a rule with oldSelf for its {fields}",
+                fields=", ".join(changed),
+            )
+        return ""
+
+    def _reason_if_fixed(self, write: KeyWrite, now: bytes) -> str:
         key, then, kind = write.key, self.history.value(write), objects.kind_of(write.key)
         if not kind:
             return ""
@@ -111,63 +183,96 @@ class Protections:
                     sizes.append((key, max(each.size for each in versions)))
         return {key: _uid(value) for batch in batches(sizes) for key, value in self.cluster.values(batch).items()}
 
-    def steps(self, write: KeyWrite, moment: int, coming: Collection[bytes]) -> tuple[str, ...]:
-        """Return how to get a protected version back after the keys that are `coming` were written."""
+    def steps(
+        self, write: KeyWrite, moment: int, after: RunningCluster, rehearse: Callable[[], Rehearsal]
+    ) -> tuple[str, ...]:
+        """Return how to get a protected version back. `after` is the cluster after this run.
+
+        A deletion is advised only if `rehearse` shows that the earlier version then comes back, and only after its cost.
+        """
         key, name = write.key, name_of(write.key)
         then, now = self.history.value(write), self.cluster.values([key]).get(key, b"")
         if name is None:
             return ()
         source = ("--from", self.snapshot) if self.snapshot else ()
-        undelete = Rerun(("undelete", "--object", str(name), "--at", str(moment), *source))
-        is_same_storage = key.startswith((CLAIMS, VOLUMES)) and not _is_another(then, now)
-        if is_same_storage or key.startswith((DEFINITIONS, objects.NAMESPACES)) or _drops_claims(then, now):
-            return (_("Edit it by hand. Deleting it can destroy data."),)
+        words = ("undelete", "--object", str(name), "--at", str(moment), *source)
+        if self._reason_if_validated(write, now):
+            return (_("Change it with kubectl, so that the API server checks the update."),)
+        if key.startswith(DEFINITIONS) and not self._reason_if_fixed(write, now):
+            return (_("To accept that: `{undelete}`", undelete=Rerun((*words, "--replace"))),)
+        if instead := self._instead_of_deletion(key, then, now, after):
+            return (instead,)
+        rehearsal = rehearse()
+        if rehearsal.obstacle:
+            keep = _("Do not delete it. The earlier version could not come back: {reason}", reason=rehearsal.obstacle)
+            return (keep,)
+        included = (word for each in rehearsal.include for word in ("--include", str(name_of(each))))
+        undelete = Rerun((*words, *included))
         if key.startswith(CLAIMS):
-            return self._steps_to_swap_claim(name, then, now, undelete, coming)
+            return _steps_to_swap_claim(name, then, now, undelete, after)
         back = _("Bring the earlier version back: `{undelete}`", undelete=undelete)
         if key.startswith(VOLUMES):
             keep = _("Keep the new volume: `{retain}`", retain=retain_command((name.name,)))
-            return keep, _("Delete its claim, if it has one, then `{delete}`", delete=kubectl("delete", name)), back
-        if key.startswith((SECRETS, CONFIG_MAPS)) and self.lost_owner(write) and objects.metadata(then) is None:
-            check = _("Go on only if the live object has no ownerReferences. Else let its operator keep it.")
-            return check, _("Stop whatever made it again, then `{delete}`", delete=kubectl("delete", name)), back
-        if name.kind == "statefulsets" or objects.metadata(now) is None:
             delete = _(
-                "Stop whatever changed it, then delete it without what it owns: `{delete}`",
-                delete=kubectl("delete", name, "--cascade=orphan"),
-            )
-        else:
-            delete = _(
-                "Stop whatever changed it, then delete it with all that it owns: `{delete}`",
+                "Its pods lose their storage until the next step ends. Delete its claim, if it has one, then `{delete}`",
                 delete=kubectl("delete", name),
             )
-        return delete, back
+            return keep, delete, back
+        return _deletion_step(name, now), back
 
-    def _steps_to_swap_claim(
-        self, name: ObjectName, then: bytes, now: bytes, undelete: Rerun, coming: Collection[bytes]
-    ) -> tuple[str, ...]:
-        """Return how to get a claim back on its old volume, and keep the new volume too."""
-        old, new = objects.volume_of(then), objects.volume_of(now)
+    def _instead_of_deletion(self, key: bytes, then: bytes, now: bytes, after: RunningCluster) -> str:
+        """Return what to do if deleting the live object can destroy data, or may not get the earlier version back."""
+        is_same_storage = key.startswith((CLAIMS, VOLUMES)) and not _is_another(then, now)
+        if is_same_storage or key.startswith((DEFINITIONS, objects.NAMESPACES)) or _drops_claims(then, now):
+            return _BY_HAND
+        if objects.is_encrypted(key, then) or objects.is_encrypted(key, now):
+            return _("Edit it by hand. Encryption hides whether the earlier version would stay after a deletion.")
+        if not key.startswith(CLAIMS):
+            return ""
+        old = objects.volume_of(then)
         if not old:
-            return (_("Edit it by hand. Deleting it can destroy data."),)
+            return _BY_HAND
         volume = VOLUMES + old.encode()
         if _was_erased(self.history, volume, _uid(then)):
-            return (_("Its old volume {volume} was erased, so keep the new claim.", volume=old),)
-        keep = []
-        if volume in coming or self.cluster.existing([volume]):
-            both = dict.fromkeys(filter(None, (old, new)))
-            keep.append(_("Keep the volumes: `{retain}`", retain=retain_command(both)))
-        elif surviving_volume(self.history, volume):
-            if new:
-                keep.append(_("Keep the new volume: `{retain}`", retain=retain_command((new,))))
-            undelete = Rerun((*undelete.arguments, "--include", str(name_of(volume))))
-        else:
-            return (_("Its old volume {volume} is gone.", volume=old),)
-        return (
-            *keep,
-            _("Stop its pods and whatever made it again, then `{delete}`", delete=kubectl("delete", name)),
-            _("Bring the old claim back: `{undelete}`", undelete=undelete),
-        )
+            return _("Its old volume {volume} was erased, so keep the new claim.", volume=old)
+        if not after.existing([volume]) and not surviving_volume(self.history, volume):
+            return _("Its old volume {volume} is gone.", volume=old)
+        return ""
+
+
+def _deletion_step(name: ObjectName, now: bytes) -> str:
+    """Return the step that deletes a live object. Its cost comes first."""
+    sentences = [_("These steps are optional. The object is absent until the next one ends.")]
+    if name.kind == "services" and objects.is_load_balancer(now):
+        sentences.append(_("Its load balancer is released, and a new one may have another external address."))
+    if name.kind == "statefulsets":
+        delete = kubectl("delete", name, "--cascade=orphan")
+        sentences.append(_("Stop whatever changed it, then delete it without what it owns: `{delete}`", delete=delete))
+        return joined(" ", sentences)
+    if name.kind in (*objects.WORKLOADS, "replicasets"):
+        sentences.append(_("All its pods stop."))
+    delete = kubectl("delete", name)
+    sentences.append(_("Stop whatever changed it, then delete it with all that it owns: `{delete}`", delete=delete))
+    return joined(" ", sentences)
+
+
+def _steps_to_swap_claim(
+    name: ObjectName, then: bytes, now: bytes, undelete: Rerun, after: RunningCluster
+) -> tuple[str, ...]:
+    """Return how to get a claim back on its old volume, and keep the new volume too."""
+    old, new = objects.volume_of(then), objects.volume_of(now)
+    steps = []
+    if after.existing([VOLUMES + old.encode()]):
+        both = dict.fromkeys(filter(None, (old, new)))
+        steps.append(_("Keep the volumes: `{retain}`", retain=retain_command(both)))
+    elif new:
+        steps.append(_("Keep the new volume: `{retain}`", retain=retain_command((new,))))
+    delete = _(
+        "Its pods are down until the next step ends, and their latest data stays on the new volume. Stop them and whatever "
+        "made the claim again, then `{delete}`",
+        delete=kubectl("delete", name),
+    )
+    return *steps, delete, _("Bring the old claim back: `{undelete}`", undelete=undelete)
 
 
 def _uid(value: bytes) -> str:
@@ -180,5 +285,5 @@ def _is_another(then: bytes, now: bytes) -> bool:
 
 def _drops_claims(then: bytes, now: bytes) -> bool:
     """Return whether an earlier version of a StatefulSet would scale it down, and delete claims with the replicas."""
-    kept, running = objects.ordinals(then), objects.ordinals(now)
+    kept, running = objects.ordinals(keep_live("statefulsets", then, now).value), objects.ordinals(now)
     return objects.deletes_claims_when_scaled(then) and any(number not in kept for number in running)

@@ -5,9 +5,11 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 
 from fleetrecover import bounds
 from fleetrecover.cluster import _content, helm, objects
+from fleetrecover.cluster._kept import keep_live
 from fleetrecover.cluster.deletions import deletion_began
 from fleetrecover.cluster.dependencies import (
     Dependency,
@@ -33,8 +35,13 @@ from fleetrecover.diagnosis.terminating import retain_advice
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.language import _, joined
-from fleetrecover.planning._undelete_conflicts import Protections
-from fleetrecover.planning.undelete_cautions import _definition_cautions, service_cautions, volume_cautions
+from fleetrecover.planning._undelete_conflicts import ClusterAfter, Protections, Rehearsal
+from fleetrecover.planning.undelete_cautions import (
+    _definition_cautions,
+    replacement_cautions,
+    service_cautions,
+    volume_cautions,
+)
 from fleetrecover.planning.undelete_order import concerns_controllers, ordered, owner_chain
 from fleetrecover.planning.undelete_rules import (
     Obstacle,
@@ -42,6 +49,7 @@ from fleetrecover.planning.undelete_rules import (
     _split_releases,
     grants,
     harmful,
+    unreadable_resources,
     volumes_to_retain,
 )
 
@@ -124,6 +132,9 @@ class UndeletePlan:
     The `retained` volumes get the reclaim policy Retain. `grants` describes each role, binding and token among the writes.
     The `equal` keys have the wanted content without any run. `uids` maps the old uid of each object that was made again to
     its live one. The `adopted` writes are made by a controller whose own object exists, and are left to it.
+    `kept` describes the live values that stay in the objects that are equal or replaced. `moments` has the revision at which
+    each key is wanted. The `companions` come back only together with `--replace` of the conflicts. `next_commands` are the
+    commands that replace conflicts.
     """
 
     revision: int
@@ -141,6 +152,10 @@ class UndeletePlan:
     equal: tuple[KeyWrite, ...] = field(default=(), kw_only=True)
     uids: Mapping[str, str] = field(default_factory=dict, kw_only=True)
     adopted: frozenset[bytes] = field(default=frozenset(), kw_only=True)
+    kept: Mapping[bytes, tuple[str, ...]] = field(default_factory=dict, kw_only=True)
+    moments: Mapping[bytes, int] = field(default_factory=dict, kw_only=True)
+    companions: frozenset[bytes] = field(default=frozenset(), kw_only=True)
+    next_commands: tuple[Rerun, ...] = field(default=(), kw_only=True)
 
     def value(self, history: KeyHistory, write: KeyWrite, now: bytes = b"") -> bytes:
         """Return what one of the writes puts into the cluster. `now` is the value that it replaces."""
@@ -262,35 +277,69 @@ def plan_undelete(
     managers can be paused for the writes. Raises Refused, also for a missing dependency: the hint then extends `command`.
     `snapshot` names the history if it is one snapshot alone.
     """
-    added = {key: write for key in include if (write := last_version(history, key))}
-    tried = set(added.values())
-    lacking: list[Dependency] = []
+    parts = ((wanted, revision), *more)
     protections = Protections(history, cluster, snapshot)
-    # Each round adds what the last one lacked, so that one refusal can name the dependencies of dependencies.
-    while True:
-        planner = _Planner(history, cluster, missing_key, protections)
-        for each, at in ((wanted, revision), *more):
-            planner.select(each, at)
-        planner.add(added.values())
-        planner.read_containers()
-        planner.compare_with_cluster(replace=replace)
-        planner.leave_out_impossible()
-        planner.leave_out_orphans()
-        planner.leave_out_harmful()
-        if not without_dependencies:
-            planner.add_erased_volumes()
-        missing = planner.missing_dependencies(await_terminating=not without_dependencies)
-        untried = [each for each in missing if each.needed not in tried]
-        if without_dependencies or not untried:
-            break
-        lacking += [each for each in untried if each.needed.key not in include]
-        added |= {each.needed.key: each.needed for each in untried}
-        tried.update(each.needed for each in untried)
+    request = _Request(history, missing_key, protections, parts, include, replace, without_dependencies)
+    planner, lacking, missing = request.resolve(cluster)
     if not without_dependencies and (lacking or missing):
         command = command or Rerun(("undelete", *wanted.options, "--at", str(revision)))
         impossible = {each.needed.key: planner.left_out.get(each.needed.key, _ORPHANED) for each in missing}
         raise _lacks_dependencies([*lacking, *missing], impossible, command)
-    return planner.finish(revision, missing, paused=paused)
+    planner.try_replace()
+    return planner.with_steps(planner.finish(revision, missing, paused=paused))
+
+
+@dataclass(frozen=True)
+class _Request:
+    """The arguments of `plan_undelete`. Advice is tested by resolving the request that it would make."""
+
+    history: KeyHistory
+    missing_key: Callable[[bytes], str]
+    protections: Protections
+    parts: Sequence[tuple[Wanted, int]]
+    include: Sequence[bytes] = ()
+    replaces: bool = False
+    without_dependencies: bool = False
+
+    def resolve(self, cluster: RunningCluster) -> tuple[_Planner, list[Dependency], list[Dependency]]:
+        """Return the decisions, the dependencies that had to be added for them, and those that stay missing."""
+        added = {key: write for key in self.include if (write := last_version(self.history, key))}
+        tried = set(added.values())
+        lacking: list[Dependency] = []
+        # Each round adds what the last one lacked, so that one refusal can name the dependencies of dependencies.
+        while True:
+            planner = _Planner(self, cluster)
+            for wanted, revision in self.parts:
+                planner.select(wanted, revision)
+            planner.add(added.values())
+            planner.read_containers()
+            planner.compare_with_cluster(replace=self.replaces)
+            planner.leave_out_impossible()
+            planner.leave_out_orphans()
+            planner.leave_out_harmful()
+            if not self.without_dependencies:
+                planner.add_erased_volumes()
+            missing = planner.missing_dependencies(await_terminating=not self.without_dependencies)
+            untried = [each for each in missing if each.needed not in tried]
+            if self.without_dependencies or not untried:
+                return planner, lacking, missing
+            lacking += [each for each in untried if each.needed.key not in self.include]
+            added |= {each.needed.key: each.needed for each in untried}
+            tried.update(each.needed for each in untried)
+
+    def rehearse(self, key: bytes, moment: int, cluster: RunningCluster) -> Rehearsal:
+        """Return what `undelete --object` would do for a key in a cluster that lacks it."""
+        wanted = Wanted(object=name_of(key), prefix=key)  # the prefix only spares reading every key
+        request = _Request(self.history, self.missing_key, self.protections, [(wanted, moment)])
+        try:
+            planner, lacking, missing = request.resolve(cluster)
+        except Refused as error:
+            return Rehearsal(error.problem)
+        if missing:
+            return Rehearsal(joined("; ", _needs(missing)))
+        if key not in planner.coming:
+            return Rehearsal(planner.left_out[key].reason)
+        return Rehearsal(include=tuple(sorted({each.needed.key for each in lacking})))
 
 
 def _needs(missing: Sequence[Dependency]) -> list[str]:
@@ -320,17 +369,12 @@ def _lacks_dependencies(missing: Sequence[Dependency], impossible: Mapping[bytes
 class _Planner:
     """The steps of `plan_undelete`, in their order."""
 
-    def __init__(
-        self,
-        history: KeyHistory,
-        cluster: RunningCluster,
-        missing_key: Callable[[bytes], str],
-        protections: Protections,
-    ) -> None:
-        self.history = history
+    def __init__(self, request: _Request, cluster: RunningCluster) -> None:
+        self.request = request
+        self.history = request.history
         self.cluster = cluster
-        self.missing_key = missing_key
-        self.protections = protections
+        self.missing_key = request.missing_key
+        self.protections = request.protections
         self.wanted: dict[bytes, KeyWrite] = {}
         self.moments: dict[bytes, int] = {}
         self.named: set[bytes] = set()  # asked for by --object or --include
@@ -345,6 +389,8 @@ class _Planner:
         self.adopted: set[bytes] = set()
         self.conflicts: dict[bytes, Conflict] = {}
         self.left_out: dict[bytes, Obstacle] = {}
+        self.kept: dict[bytes, tuple[str, ...]] = {}
+        self.companions: set[bytes] = set()
 
     def value(self, key: bytes) -> bytes:
         return self.history.value(self.wanted[key])
@@ -407,10 +453,13 @@ class _Planner:
         old, live = objects.metadata_or_empty(then), objects.metadata_or_empty(now)
         if old.uid and live.uid and old.uid != live.uid:
             self.uids[old.uid] = live.uid
+        if not objects.is_derived(key, then) and (kept := keep_live(objects.kind_of(key), then, now).details):
+            self.kept[key] = kept
         if objects.is_terminating(now) and not objects.is_replaceable(key, then):
             self.left_out[key] = _STILL_TERMINATING
         elif conflict := _conflict(self.history, write, then, now):
-            self.conflicts[key] = replace(conflict, protected=self.protections.reason(write, now))
+            reason = self.protections.reason(write, now, is_named=key in self.named and key not in self.added)
+            self.conflicts[key] = replace(conflict, protected=reason)
         elif conflict := self.tolerated_conflict(key, now):
             self.conflicts[key] = conflict
         elif objects.is_derived(key, then):
@@ -511,6 +560,7 @@ class _Planner:
     def leave_out_harmful(self) -> None:
         found = harmful(self.history, [self.wanted[key] for key in self.coming], self.cluster)
         found |= _split_releases(self.history, self.versions(self.coming), self.cluster)
+        found |= unreadable_resources(self.history, self.versions(self.coming), self.cluster)
         for key, obstacle in found.items():
             self.left_out[key] = obstacle
             del self.coming[key]
@@ -554,6 +604,15 @@ class _Planner:
     def awaits_owner(self, dependency: Dependency) -> bool:
         return dependency.is_owner and dependency.needed.key not in self.orphans
 
+    def try_replace(self) -> None:
+        """Without `--replace`, find out what it would do, so that it is advised only where it works."""
+        if self.request.replaces or all(each.protected for each in self.conflicts.values()):
+            return
+        trial, __, __ = replace(self.request, replaces=True, without_dependencies=True).resolve(self.cluster)
+        for key in self.conflicts.keys() & trial.left_out.keys():
+            self.left_out[key] = trial.left_out[key]
+        self.companions = trial.coming.keys() - self.coming.keys() - self.conflicts.keys()
+
     def finish(self, revision: int, missing: Sequence[Dependency], *, paused: bool) -> UndeletePlan:
         writes = ordered(self.history, self.wanted, self.coming, paused=paused)
         left_out: dict[Obstacle, list[bytes]] = {}
@@ -566,12 +625,14 @@ class _Planner:
         volumes = list(volume_cautions(self.history, created, self.cluster.values, others=others))
         services = service_cautions(self.history, created, self.cluster.keys_under, self.cluster.values)
         definitions = _definition_cautions(self.history, self.versions(write.key for write in created), self.wanted)
+        replacements = replacement_cautions(self.history, (each.earlier for each in replaces.values()))
+        settled = {write.key for write in (*writes, *self.back, *self.equal)}
         return UndeletePlan(
             revision,
             writes,
             self.existing,
             {obstacle: tuple(keys) for obstacle, keys in left_out.items()},
-            cautions=(*_needs(missing), *volumes, *services, *definitions),
+            cautions=(*_needs(missing), *volumes, *services, *definitions, *replacements),
             conflicts=tuple(self.unresolved(key) for key in self.conflicts if key not in replaces),
             replaces=replaces,
             back=tuple(self.back),
@@ -582,6 +643,9 @@ class _Planner:
             equal=tuple(self.equal),
             uids=self.uids,
             adopted=frozenset(self.adopted),
+            kept={key: details for key, details in self.kept.items() if key in settled},
+            moments=self.moments,
+            companions=frozenset(self.companions),
         )
 
     def retained(self, writes: Sequence[KeyWrite]) -> frozenset[bytes]:
@@ -591,13 +655,27 @@ class _Planner:
         return frozenset(key for key in volumes if not objects.loses_its_data(live.get(key, b"")))
 
     def unresolved(self, key: bytes) -> Conflict:
-        """Return a conflict that stays, with its reason and its steps."""
-        conflict = self.conflicts[key]
+        """Return a conflict that stays, with its reason."""
         if key in self.left_out:
-            return replace(conflict, protected=self.left_out[key].reason)
-        if conflict.protected and conflict.fingerprint:  # a tolerated one has none, and its reason is all the advice
-            return replace(conflict, steps=self.protections.steps(conflict.earlier, self.moments[key], self.coming))
-        return conflict
+            return replace(self.conflicts[key], protected=self.left_out[key].reason)
+        return self.conflicts[key]
+
+    def with_steps(self, plan: UndeletePlan) -> UndeletePlan:
+        """Add to each protected conflict the steps that get its earlier version back after this plan's writes."""
+        writes = {write.key: write for write in plan.writes}
+        conflicts = []
+        for conflict in plan.conflicts:
+            key, steps = conflict.earlier.key, conflict.steps
+            # The reason of a tolerated one, which has no fingerprint, or of one that is left out is all the advice.
+            if conflict.protected and conflict.fingerprint and key not in self.left_out:
+                gone = [key]
+                if key.startswith(VOLUMES):  # a volume can be deleted only after its claim
+                    gone.append(objects.claim_key(self.cluster.values([key]).get(key, b"")))
+                after = ClusterAfter(self.cluster, writes, partial(plan.value, self.history), gone)
+                rehearse = partial(self.request.rehearse, key, self.moments[key], after)
+                steps = self.protections.steps(conflict.earlier, self.moments[key], after, rehearse)
+            conflicts.append(replace(conflict, steps=steps))
+        return replace(plan, conflicts=tuple(conflicts))
 
     def may_race(self, key: bytes) -> bool:
         """Return whether the controllers may act on a write, so that they pause and the final check waits for them."""

@@ -75,6 +75,25 @@ def _definition_cautions(
             )
 
 
+def replacement_cautions(history: KeyHistory, writes: Iterable[KeyWrite]) -> Iterator[str]:
+    """Yield a warning for each definition among the versions that replace live objects, and one for the encrypted ones."""
+    encrypted = []
+    for write in writes:
+        if write.key.startswith(DEFINITIONS):
+            yield _(
+                "{name} gets its earlier schema. Its live resources, in every namespace, can lose the fields that this "
+                "schema lacks",
+                name=name_of(write.key),
+            )
+        if objects.is_encrypted(write.key, history.value(write)):
+            encrypted.append(str(name_of(write.key)))
+    if encrypted:
+        yield _(
+            "encrypted, and therefore written whole: {names}. If Kubernetes deletes one, its live version is put back",
+            names=", ".join(encrypted),
+        )
+
+
 def _final_value(history: KeyHistory, write: KeyWrite) -> bytes:
     """Return the value that an object had when it went."""
     end = history.next_deletion(write)

@@ -4,6 +4,8 @@
    `--replace` changes no claim's volume (`planning/_undelete_conflicts.py`).
 2. No live object is harmed: a Service does not come back on another's address or node port (`harmful`), old records do not
    hide a Helm release (`_split_releases`), and a replaced object keeps its uid, and so its dependents (`cluster/_content.py`).
+   No resource comes back in a version that its definition lacks (`unreadable_resources`). If Kubernetes deletes a replaced
+   object, its live version is put back (`apply/undelete.py`).
 3. Access is not granted unseen: each role, binding and token is named before the prompt (`grants`). Nothing is added to a
    selection, so a narrowed request brings none from outside it.
 4. The controllers run again without us: each host ends its own pause (`apply/controllers.py`).
@@ -19,6 +21,8 @@ from dataclasses import dataclass
 from typing import Protocol
 
 from fleetrecover.cluster import helm, objects
+from fleetrecover.cluster._definitions import defined_versions, stored_versions, version_of
+from fleetrecover.cluster._kept import keep_live
 from fleetrecover.cluster.objects import ENDPOINTS, SECRETS, SERVICES, VOLUMES, name_of
 from fleetrecover.commands.history import batches
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
@@ -50,6 +54,13 @@ _UNKNOWN_POLICY = Obstacle(
     "reclaim-policy",
     _("their reclaim policy cannot be read, and Delete would erase their data. Create them by hand, with Retain"),
 )
+_UNKNOWN_VERSION = Obstacle(
+    "version",
+    _(
+        "their definition has changed, and encryption hides whether it still has their version. Create them from their "
+        "manifests"
+    ),
+)
 _MAYBE_TOKEN = _("encrypted, so it may be a token")
 _INVALID_TOKEN = Obstacle(
     "token", _("their ServiceAccount was made again, so they are no longer valid and Kubernetes would delete them")
@@ -80,6 +91,45 @@ def harmful(history: KeyHistory, writes: Sequence[KeyWrite], cluster: RunningClu
         if endpoints in keys:
             found[endpoints] = obstacle
     return found
+
+
+def unreadable_resources(
+    history: KeyHistory, versions: Sequence[tuple[KeyWrite, int]], cluster: RunningCluster
+) -> dict[bytes, Obstacle]:
+    """Return the custom resources among these versions, each given with its moment, that the API server may not read.
+
+    One resource in a version that its definition lacks makes every list and watch of its kind fail, and cannot be deleted.
+    """
+    places = {write.key: place for write, __ in versions if (place := objects.definition_of(write.key))}
+    needed = set(places.values())
+    definitions = dict(cluster.values(needed))
+    definitions |= {write.key: history.value(write) for write, __ in versions if write.key in needed}
+    defined = {place: defined_versions(value) for place, value in definitions.items()}
+    found = {}
+    for write, moment in versions:
+        place = places.get(write.key, b"")
+        if place not in definitions:  # a built-in kind has no definition
+            continue
+        earlier = history.value_at(place, moment)
+        if earlier == definitions[place]:
+            continue
+        version, known = version_of(history.value(write)), defined[place]
+        # An encrypted resource is in one of the versions that its definition stored at that time.
+        possible = {version} if version else set(stored_versions(earlier))
+        if known is None or not possible:
+            found[write.key] = _UNKNOWN_VERSION
+        elif lacking := sorted(possible - known):
+            found[write.key] = _dropped_version(", ".join(lacking))
+    return found
+
+
+def _dropped_version(version: str) -> Obstacle:
+    reason = _(
+        "their definition no longer has the version {version}, and one resource that is stored in it breaks every list of "
+        "its kind. Create them from their manifests, or add that version to the definition and run the same command again",
+        version=version,
+    )
+    return Obstacle("version", reason)
 
 
 def _invalid_tokens(history: KeyHistory, writes: Sequence[KeyWrite], cluster: RunningCluster) -> list[bytes]:
@@ -147,10 +197,12 @@ def _taken_addresses(services: Mapping[bytes, bytes], cluster: RunningCluster) -
     if not services:
         return
     holders: dict[str, bytes] = {}
-    for key, value in cluster.values(cluster.keys_under(SERVICES)).items():
+    live = cluster.values(cluster.keys_under(SERVICES))
+    for key, value in live.items():
         holders |= dict.fromkeys(_addresses(value), key)
     # Two deleted Services can have had the same address at different times, so the first to come back holds it.
-    for key, value in services.items():
+    for key, earlier in services.items():
+        value = keep_live("services", earlier, live.get(key, b"")).value
         taken = [each for each in _addresses(value) if holders.get(each, key) != key]
         if not taken:
             holders |= dict.fromkeys(_addresses(value), key)

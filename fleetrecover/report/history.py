@@ -16,12 +16,12 @@ from fleetrecover.cluster.deletions import Deletion, Scope
 from fleetrecover.cluster.dependencies import _erased_volume
 from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.object_lookup import ObjectVersion
-from fleetrecover.cluster.objects import DERIVED, WORKLOADS, kind_of
+from fleetrecover.cluster.objects import DERIVED, NAMESPACES, WORKLOADS, kind_of
 from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.diagnosis.terminating import Terminating
 from fleetrecover.language import _, counted, formatted, joined
 from fleetrecover.planning.history_listing import Listing, list_deletions
-from fleetrecover.planning.undelete import Conflict, key_name
+from fleetrecover.planning.undelete import Conflict, UndeletePlan, key_name
 from fleetrecover.planning.undelete_cautions import _erased_caution
 from fleetrecover.planning.undelete_rules import _MAYBE_TOKEN
 from fleetrecover.records.documents import SCHEMA, losses_document
@@ -94,6 +94,8 @@ def print_history(
     _print_reach(out, cluster, history)
     if overwrites is not None:
         _print_overwrites(out, history, overwrites, whole=whole)
+        prose(out, _("Objects that were created in that time are not listed, and `undelete` leaves them in place."))
+        out.print()
     if begun:
         _print_terminating(out, history, begun, whole=whole)
     if found:
@@ -129,7 +131,6 @@ def _why_no_earlier(history: OpenHistory) -> str:
 def _print_overwrites(out: Console, history: OpenHistory, found: Sequence[Overwrite], *, whole: bool) -> None:
     if not found:
         prose(out, _("No object was overwritten in that time, as far as the history reaches."))
-        out.print()
         return
     prose(out, _with_zone(history, _("Changes, newest first, each with the last moment before it")), style="bold")
     shown = found if whole else found[:_OVERWRITES]
@@ -141,7 +142,6 @@ def _print_overwrites(out: Console, history: OpenHistory, found: Sequence[Overwr
     if len(shown) < len(found):
         prose(out, _("{count:,} more changed objects are hidden; -v shows them.", count=len(found) - len(shown)))
     prose(out, _("To put a version back, give its revision to `undelete --object NAME --replace --at`."))
-    out.print()
 
 
 def _part_names(key: bytes, parts: Sequence[str]) -> str:
@@ -398,6 +398,9 @@ def print_undelete_plan(out: Console, cluster: str, report: UndeleteReport, *, w
     if unchanged := _unchanged(report):
         print_labelled(out, _("Unchanged"), [_("{keys} that the cluster has", keys=counted(unchanged, "key"))])
     _print_list(out, _("Replaces"), [_named(each) for each in plan.replaces.values()])
+    if any(map(kind_of, plan.replaces)):
+        unchecked = _("the API server checks none of these writes: no validation, admission policy or webhook runs")
+        print_labelled(out, _("Check"), [unchecked])
     _print_grants(out, plan.grants)
     _print_remarks(out, report, whole=whole)
     if report.pauses:
@@ -459,12 +462,15 @@ def _print_remarks(out: Console, report: UndeleteReport, *, whole: bool) -> None
         names = _some([key_name(key) for key in keys], whole=whole, most=most)
         print_labelled(out, _("Left out"), [formatted("{}: {}", names, obstacle.reason)])
     if replaceable := [_named(each) for each in plan.conflicts if not each.protected]:
-        advice = _("The same command with --replace puts the earlier versions back.")
-        _print_list(out, _("Not back"), [*replaceable, advice])
+        _print_list(out, _("Not back"), [*replaceable, *_replace_advice(plan)])
     for conflict in plan.conflicts:
         if conflict.protected:
             print_labelled(out, _("Not back"), [formatted("{}: {}", _named(conflict), conflict.protected)])
             _print_steps(out, conflict.steps)
+    if plan.kept:
+        kept = [formatted("{} ({})", key_name(key), joined(", ", details)) for key, details in plan.kept.items()]
+        line = _("the live values of {names}", names=_some(kept, whole=whole, most=_MISSING))
+        print_labelled(out, _("Kept"), [line])
     if plan.retained:
         names = _some([key_name(key) for key in sorted(plan.retained)], whole=whole)
         retained = _("{names}: written with the reclaim policy Retain, so that Kubernetes erases nothing.", names=names)
@@ -473,9 +479,21 @@ def _print_remarks(out: Console, report: UndeleteReport, *, whole: bool) -> None
         print_labelled(out, _("Check"), [caution])
 
 
+def _replace_advice(plan: UndeletePlan) -> list[str]:
+    if not any(kind_of(each.earlier.key) for each in plan.conflicts):  # --object names only Kubernetes' keys
+        return [_("The same command with --replace puts the earlier versions back.")]
+    advice: list[str] = [
+        _("`{undelete}` puts the earlier versions back. Leave out each object that is right as it is.", undelete=each)
+        for each in plan.next_commands
+    ]
+    if any(each.earlier.key.startswith(NAMESPACES) and not each.protected for each in plan.conflicts):
+        advice.append(_("Change a Namespace with kubectl, because --object would mean all that is in it."))
+    return advice
+
+
 def print_undeleted(out: Console, report: UndeleteReport, *, whole: bool) -> None:
     """Print the result, and again what is left to look at."""
-    if report.run:
+    if report.run and (report.created or report.replaced or not report.plan.is_partial):
         keys = counted(report.created + len(report.replaced), "key")
         prose(out, _("Brought back {keys} as of {moment}.", keys=keys, moment=report.moment), style="bold")
     elif report.plan.is_partial:
@@ -531,6 +549,8 @@ def undelete_document(cluster: str, report: UndeleteReport) -> dict[str, Any]:
             for each in plan.conflicts
         ],
         "replaced": [{"name": key_name(key), "revision": report.replaced.get(key)} for key in plan.replaces],
+        "replace_with": [str(each) for each in plan.next_commands],
+        "kept": [{"name": key_name(key), "details": list(details)} for key, details in plan.kept.items()],
         "retained": [key_name(key) for key in sorted(plan.retained)],
         "access": [key_name(key) for key in plan.grants],
         "pause": {

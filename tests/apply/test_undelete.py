@@ -1,11 +1,17 @@
 """The last check of `undelete`, and the guard of `--replace`."""
 
+from types import SimpleNamespace
+
+import pytest
+
 from fleetrecover.apply.undelete import KeyWriter, read_back, unbound_claims
+from fleetrecover.commands import history as commands
 from fleetrecover.etcd.protobuf import bytes_field
 from fleetrecover.planning.undelete import Wanted, key_name, plan_undelete
 from tests.fakes.history import Story, key_of
 
 BOUND = bytes_field(1, b"Bound")
+TOKEN = "secrets/shop/robot"
 
 
 def test_every_object_that_is_not_back_is_named_but_no_replaced_pod():
@@ -63,3 +69,49 @@ def test_an_object_that_changed_after_the_list_is_not_replaced():
     writer = KeyWriter(None, story, "run", story.history)  # without a driver, any write fails
     writer.write(plan)
     assert plan.replaces and not writer.replaced
+
+
+class StoryWriter(KeyWriter):
+    """Its transactions go to a story, and each succeeds."""
+
+    def _commit(self, transaction):
+        for key, value in self.driver.sent.pop():
+            self.member.put(key.decode(), value)
+        return True
+
+
+@pytest.fixture
+def replaced(monkeypatch):
+    """A story in which an encrypted Secret was just replaced, and the writer that did so."""
+    story, driver = Story(), SimpleNamespace(sent=[], journal=SimpleNamespace(write=lambda *a, **k: None))
+    monkeypatch.setattr(commands, "creates", driver.sent.append)
+    monkeypatch.setattr(commands, "replaces", lambda key, value, revision: driver.sent.append([(key, value)]))
+    story.put("namespaces/shop")
+    at = story.put(TOKEN, b"k8s:enc:aescbc:v1:one:old")
+    story.put(TOKEN, b"k8s:enc:aescbc:v1:one:live")
+    writer = StoryWriter(driver, story, "run", story.history)
+    writer.write(plan_undelete(story.history, Wanted("shop"), at, story, lambda __: "", replace=True))
+    return story, writer
+
+
+@pytest.mark.parametrize(
+    ("deleted", "left"), [((), b"old"), ((TOKEN,), b"live"), ((TOKEN, "namespaces/shop"), b"")], ids=str
+)
+def test_a_replaced_object_that_goes_gets_its_live_version_unless_its_namespace_went_too(replaced, deleted, left):
+    story, writer = replaced
+    waits = []
+
+    def sleep(seconds):
+        waits.append(seconds)
+        if len(waits) == 3:
+            story.delete(*deleted)
+
+    writer.watch(5, sleep)
+    assert story.history.value_at(key_of(TOKEN)).rpartition(b":")[2] == left
+    assert bool(writer.put_back) == (left == b"live") and (sum(waits) > 5) == bool(deleted)
+
+
+def test_a_live_version_is_put_back_only_once(replaced):
+    story, writer = replaced
+    writer.watch(5, lambda __: story.delete(*[TOKEN] * len(story.existing([key_of(TOKEN)]))))
+    assert writer.put_back and not story.existing(writer.put_back)

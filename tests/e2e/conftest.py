@@ -18,6 +18,7 @@ from fleetrecover.lab.packages import version_of
 from tests.e2e.proxy import Line, proxied
 from tests.e2e.snapshots import restored, saved
 from tests.e2e.tool import Tool, end_started, inventory
+from tests.e2e.undelete_judge import JudgedTool
 from tests.e2e.work import Work
 
 Fleet = Callable[..., tuple[Lab, Tool]]
@@ -57,6 +58,7 @@ def labs() -> Iterator[dict[str, Lab]]:
 @pytest.fixture
 def fleet(labs: dict[str, Lab], tmp_path: Path) -> Iterator[Fleet]:
     """`fleet(nodes, etcd)`: a lab with a fresh, healthy cluster, and the program on its inventory."""
+    judged: list[JudgedTool] = []
 
     def make(
         nodes: int = 3,
@@ -94,10 +96,15 @@ def fleet(labs: dict[str, Lab], tmp_path: Path) -> Iterator[Fleet]:
         else:
             labs[kind].reset_etcd(etcd)
         lab = labs[kind]
+        if kubernetes_version:
+            judged[:] = [JudgedTool(lab.inventory, tmp_path / "state", lab)]
+            return lab, judged[0]
         return lab, Tool(lab.inventory, tmp_path / "state")
 
     yield make
     end_started()
+    for tool in judged:
+        tool.judge_at_end()
 
 
 LINK_BYTES_A_SECOND = 20_000_000 / 8

@@ -62,9 +62,15 @@ class Kube:
     def patch(self, name, **body):
         return self.api.request("PATCH", path(name) + "/status" * ("status" in body), body)
 
-    def define_widgets(self):
-        schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
-        versions = [{"name": "v1", "served": True, "storage": True, "schema": schema}]
+    def define_widgets(self, *served, spec=None):
+        """The first version is the one that is stored. `spec` is the schema of that field."""
+        served, schema = served or ("v1",), {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
+        if spec:
+            schema["properties"] = {"spec": spec}
+        versions = [
+            {"name": name, "served": True, "storage": name == served[0], "schema": {"openAPIV3Schema": schema}}
+            for name in served
+        ]
         names = {"plural": "widgets", "kind": "Widget"}
         self.make(
             "customresourcedefinitions/widgets.lab.test",

@@ -15,7 +15,7 @@ from fleetrecover.lab import conda, control_plane
 from fleetrecover.lab.api_client import ApiFailed
 from fleetrecover.lab.breaks import BREAKAGES
 from fleetrecover.lab.system import wait_until
-from tests.e2e.advice import types
+from tests.e2e.advice import quoted, types
 from tests.e2e.kube import CLAIM, DISK, NODE_PORT, POD, Kube, pods_of, until
 from tests.e2e.test_history import document, typed
 
@@ -363,6 +363,8 @@ def test_the_printed_steps_save_a_terminating_claim_and_keep_both_volumes(fleet,
     assert ran.code == 10 and "Can race:" in ran.err and password(kube, "db") == "generated", ran.err
     assert "To pause them by hand" in ran.err
     assert set(re.findall(r"(\S+) \(made again\)", ran.out)) == {"secrets/shop/db", claim}
+    advice = next(each for each in quoted(ran.out) if each.endswith("--replace"))
+    assert "--object secrets/shop/db --at" in advice and claim not in advice
     done = typed(tool, lab, command + " --replace", code=10)
     assert password(kube, "db") == "hunter2" and kube.bound() == {"data": new}
 
@@ -432,7 +434,7 @@ def test_after_replace_pods_roll_and_a_restarted_controller_manager_collects_not
         agent = with_image("agent", life)
         agent["template"]["spec"]["tolerations"] = [{"operator": "Exists"}]
         kube.make("daemonsets/shop/agent", spec=agent)
-        kube.make("services/shop/web", spec=NODE_PORT)
+        kube.make("services/shop/web", spec=NODE_PORT | {"clusterIP": f"10.43.7.{7 if life == 'old' else 8}"})
         until(lambda: len(kube.all("pods")) == 4, "the pods")
 
     def uids():
@@ -446,9 +448,7 @@ def test_after_replace_pods_roll_and_a_restarted_controller_manager_collects_not
     address, before = kube.get("services/shop/web")["spec"]["clusterIP"], lab.client().revision()
     kube.delete(widget, "deployments/shop/web", "statefulsets/shop/db", "daemonsets/shop/agent", "services/shop/web")
     until(lambda: not kube.all("pods") and not kube.all("secrets"), "the garbage collector")
-    kube.make("services/default/holder", spec={"clusterIP": address, "ports": [{"port": 80}]})
     deploy("new")
-    kube.delete("services/default/holder")
     live = uids()
 
     done = typed(tool, lab, f"fleetrecover undelete --namespace shop --at {before} --replace", code=10)

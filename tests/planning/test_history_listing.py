@@ -5,6 +5,7 @@ from datetime import UTC, datetime
 import pytest
 
 from fleetrecover.cluster.deletions import Scope, deletions_in
+from fleetrecover.cluster.objects import ordinals
 from fleetrecover.diagnosis.terminating import terminating
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.protobuf import number_field
@@ -155,12 +156,17 @@ def test_the_helm_release_of_a_pending_upgrade_is_not_restored(encrypted):
     assert [key_name(each.key) for each in plan.writes] == ["namespaces/shop", v1] and not plan.is_partial
 
 
-def test_replace_does_not_scale_down_a_statefulset_that_would_delete_its_claims():
+@pytest.mark.parametrize("start", [0, 5])
+def test_replace_removes_no_replica_of_a_statefulset_that_would_delete_its_claims(start):
     cluster, policy = Cluster(), nested(10, 2, "Delete")
     at = cluster.put("statefulsets/shop/db", spec=number_field(1, 1) + policy)
-    cluster.put("statefulsets/shop/db", spec=number_field(1, 3) + policy)
+    cluster.put("statefulsets/shop/db", spec=number_field(1, 3) + policy + nested(11, number_field(1, start)))
     plan = plan_undelete(cluster.history, Wanted("shop"), at, cluster, lambda value: "", replace=True)
-    assert not plan.writes and plan.conflicts[0].protected
+    if start:
+        assert not plan.writes and plan.conflicts[0].protected
+    else:
+        [write] = plan.writes
+        assert ordinals(plan.value(cluster.history, write, cluster.history.value_at(write.key))) == range(3)
 
 
 def test_a_printed_time_resolves_to_its_revision_and_an_ambiguous_time_is_refused():

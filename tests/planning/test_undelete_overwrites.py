@@ -11,7 +11,12 @@ from fleetrecover.cluster.objects import ObjectName, metadata, name_of
 from fleetrecover.etcd.protobuf import number_field
 from fleetrecover.flows.history import OpenHistory
 from fleetrecover.flows.undelete import UndeleteReport
-from fleetrecover.flows.undelete_selection import UndeleteOptions, _in_snapshot, _with_late_changes, has_lost_keys
+from fleetrecover.flows.undelete_selection import (
+    UndeleteOptions,
+    _with_late_changes,
+    has_lost_keys,
+    revision_in_snapshot,
+)
 from fleetrecover.planning.undelete import Wanted
 from fleetrecover.report.history import print_undelete_plan
 from fleetrecover.util.moments import Moment
@@ -362,7 +367,13 @@ def test_a_snapshot_is_advised_for_an_overwrite_as_of_the_moment(story):
         Moment(99),
         *(Moment(time=datetime.fromtimestamp(each, UTC)) for each in (900, 1011, 2000)),
     )
-    assert [_in_snapshot(OpenHistory(keys), each) for each in moments] == [good, keys.last, None, renewed, keys.last]
+    assert [revision_in_snapshot(OpenHistory(keys), each) for each in moments] == [
+        good,
+        keys.last,
+        None,
+        renewed,
+        keys.last,
+    ]
 
 
 def test_a_plan_has_each_label_once_and_encrypted_secrets_after_the_bindings(story):
