@@ -25,7 +25,6 @@ from fleetrecover.commands.kubernetes import EncryptionKeys, encryption_keys
 from fleetrecover.diagnosis.advice import refuse_without_rights
 from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import CheckFailed, Refused
-from fleetrecover.etcd.history import KeyWrite
 from fleetrecover.facts import Survey
 from fleetrecover.flows._earlier_snapshots import advice_for_objects, advising_snapshots, open_snapshot
 from fleetrecover.flows._undelete_advice import with_note_on_created, with_replace_commands
@@ -260,7 +259,7 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
             if self.await_leader(witness):
                 report = replace(report, pause_seconds=round(time.monotonic() - begun, 1))
         # No guess can show what an unreadable value refers to, so the controllers judge each such replacement.
-        is_blind = any(self.is_encrypted(plan.replaces[key].earlier) for key in writer.replaced)
+        is_blind = any(plan.replaces[key].is_encrypted for key in writer.replaced)
         waits = bool(report.pauses or report.unpaused or is_blind)
         if waits:
             env.events.note(_("checking what the controllers do with the objects"))
@@ -275,9 +274,6 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
         overtaken = len(seen.plan.writes) - len(written)
         report = replace(report, plan=plan, overtaken=overtaken, replaced=replaced)
         return self.checked(report, witness, written)
-
-    def is_encrypted(self, write: KeyWrite) -> bool:
-        return is_encrypted(write.key, self.history.keys.value(write))
 
     def await_leader(self, member: RunningMember) -> bool:
         """Wait until a controller manager renews the leader's Lease, which first has to expire. Return whether one did."""
@@ -320,7 +316,7 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
         for key, revision in result.replaced.items():
             failures.append(_("the replaced {name} is at revision {revision}", name=key_name(key), revision=revision))
         vanished = [write for write in (*result.plan.writes, *result.plan.back) if write.key in result.vanished]
-        if any(map(self.is_encrypted, vanished)):
+        if any(is_encrypted(write.key, self.history.keys.value(write)) for write in vanished):
             hint = _(
                 "Kubernetes deletes an encrypted object whose owner or ServiceAccount is gone or was made again, so create "
                 "that one anew. If an operator or GitOps tool deleted it, stop that and run the same command again"

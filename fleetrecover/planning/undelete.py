@@ -102,6 +102,11 @@ class Conflict:
     steps: tuple[str, ...] = ()
     parts: tuple[str, ...] = field(default=(), kw_only=True)
 
+    @property
+    def is_encrypted(self) -> bool:
+        """Whether either version of this object cannot be read, so that the earlier one can only be written whole."""
+        return self.parts == (_content.OPAQUE,) and name_of(self.earlier.key) is not None
+
 
 def fingerprint(key: bytes, value: bytes) -> bytes:
     """Identify an object and its content. An update of its status is no change."""
@@ -625,7 +630,7 @@ class _Planner:
         volumes = list(volume_cautions(self.history, created, self.cluster.values, others=others))
         services = service_cautions(self.history, created, self.cluster.keys_under, self.cluster.values)
         definitions = _definition_cautions(self.history, self.versions(write.key for write in created), self.wanted)
-        replacements = replacement_cautions(self.history, (each.earlier for each in replaces.values()))
+        replacements = replacement_cautions(replaces, [key for key, each in replaces.items() if each.is_encrypted])
         settled = {write.key for write in (*writes, *self.back, *self.equal)}
         return UndeletePlan(
             revision,

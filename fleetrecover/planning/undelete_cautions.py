@@ -75,22 +75,19 @@ def _definition_cautions(
             )
 
 
-def replacement_cautions(history: KeyHistory, writes: Iterable[KeyWrite]) -> Iterator[str]:
-    """Yield a warning for each definition among the versions that replace live objects, and one for the encrypted ones."""
-    encrypted = []
-    for write in writes:
-        if write.key.startswith(DEFINITIONS):
+def replacement_cautions(keys: Iterable[bytes], encrypted: Sequence[bytes]) -> Iterator[str]:
+    """Yield a warning for each definition among the replaced objects, and one for those that are encrypted."""
+    for key in keys:
+        if key.startswith(DEFINITIONS):
             yield _(
                 "{name} gets its earlier schema. Its live resources, in every namespace, can lose the fields that this "
                 "schema lacks",
-                name=name_of(write.key),
+                name=name_of(key),
             )
-        if objects.is_encrypted(write.key, history.value(write)):
-            encrypted.append(str(name_of(write.key)))
     if encrypted:
         yield _(
             "encrypted, and therefore written whole: {names}. If Kubernetes deletes one, its live version is put back",
-            names=", ".join(encrypted),
+            names=", ".join(str(name_of(key)) for key in encrypted),
         )
 
 

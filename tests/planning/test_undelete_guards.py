@@ -211,6 +211,14 @@ def test_the_step_after_a_deletion_includes_what_the_earlier_version_needs_by_th
     assert "All its pods stop" in delete and (f"--include {SECRET}" in back) != is_requested
 
 
+@pytest.mark.parametrize(("then", "now"), [(ENCRYPTED, None), (None, ENCRYPTED), (None, None)])
+def test_a_replacement_is_watched_if_either_version_is_encrypted(story, then, now):
+    at = story.put(SECRET, then, spec=b"old")
+    story.put(SECRET, now, spec=b"new")
+    plan = planned(story, at=at, replace=True)
+    assert plan.replaces[key_of(SECRET)].is_encrypted == ("written whole" in screen(plan)) == bool(then or now)
+
+
 def test_no_deletion_is_advised_for_an_encrypted_object(story):
     at = story.put(WEB, ENCRYPTED + b"old")
     story.delete(WEB)
