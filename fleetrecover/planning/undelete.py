@@ -285,7 +285,7 @@ def plan_undelete(
     parts = ((wanted, revision), *more)
     protections = Protections(history, cluster, snapshot)
     request = _Request(history, missing_key, protections, parts, include, replace, without_dependencies)
-    planner, lacking, missing = request.resolve(cluster)
+    planner, lacking, missing = request.decide(cluster)
     if not without_dependencies and (lacking or missing):
         command = command or Rerun(("undelete", *wanted.options, "--at", str(revision)))
         impossible = {each.needed.key: planner.left_out.get(each.needed.key, _ORPHANED) for each in missing}
@@ -296,7 +296,7 @@ def plan_undelete(
 
 @dataclass(frozen=True)
 class _Request:
-    """The arguments of `plan_undelete`. Advice is tested by resolving the request that it would make."""
+    """The arguments of `plan_undelete`. Advice is tested by deciding the request that it would make."""
 
     history: KeyHistory
     missing_key: Callable[[bytes], str]
@@ -306,7 +306,7 @@ class _Request:
     replaces: bool = False
     without_dependencies: bool = False
 
-    def resolve(self, cluster: RunningCluster) -> tuple[_Planner, list[Dependency], list[Dependency]]:
+    def decide(self, cluster: RunningCluster) -> tuple[_Planner, list[Dependency], list[Dependency]]:
         """Return the decisions, the dependencies that had to be added for them, and those that stay missing."""
         added = {key: write for key in self.include if (write := last_version(self.history, key))}
         tried = set(added.values())
@@ -337,7 +337,7 @@ class _Request:
         wanted = Wanted(object=name_of(key), prefix=key)  # the prefix only spares reading every key
         request = _Request(self.history, self.missing_key, self.protections, [(wanted, moment)])
         try:
-            planner, lacking, missing = request.resolve(cluster)
+            planner, lacking, missing = request.decide(cluster)
         except Refused as error:
             return Rehearsal(error.problem)
         if missing:
@@ -613,7 +613,7 @@ class _Planner:
         """Without `--replace`, find out what it would do, so that it is advised only where it works."""
         if self.request.replaces or all(each.protected for each in self.conflicts.values()):
             return
-        trial, __, __ = replace(self.request, replaces=True, without_dependencies=True).resolve(self.cluster)
+        trial, __, __ = replace(self.request, replaces=True, without_dependencies=True).decide(self.cluster)
         for key in self.conflicts.keys() & trial.left_out.keys():
             self.left_out[key] = trial.left_out[key]
         self.companions = trial.coming.keys() - self.coming.keys() - self.conflicts.keys()
