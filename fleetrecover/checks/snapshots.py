@@ -51,6 +51,14 @@ SNAPSHOT_OLD = FindingType(
     check="snapshots",
 )
 
+V2_KEYS_UNSAVED = FindingType(
+    "snapshot-lacks-v2",
+    Severity.WARNING,
+    N_("clients have written keys to etcd's v2 store. No snapshot contains those, so a restore loses them"),
+    N_("back them up through the v2 API, or move those clients to the v3 API"),
+    check="snapshots",
+)
+
 _HISTORY = FindingType(
     "history-reach",
     Severity.INFO,
@@ -82,7 +90,9 @@ CODES = codes_of("snapshots")
 
 
 def find(observed: Observed) -> Iterator[Finding]:
-    """Yield a warning for each late schedule, and one if the snapshots are missing, damaged or too old."""
+    """Yield a warning for each late schedule, and one if the snapshots are missing, damaged, too old or incomplete."""
+    if any(node.log is not None and node.log.has_v2_keys for node in observed.survey.nodes):
+        yield V2_KEYS_UNSAVED.on(None)
     for seen in observed.snapshots:
         if seen.late:
             yield SCHEDULE_LATE.on(seen.node, problem=seen.late)

@@ -392,6 +392,7 @@ def _facts(own: Database | None) -> DbFacts | None:
 
 
 _UNVERIFIED = _("the database's older pages cannot be verified")
+_V2_LOST = _("the keys of the v2 store are lost, because no usable .snap file has them")
 _EMPTY = Database(Base(BaseKind.EMPTY), lambda ranges: [b""] * len(ranges))
 
 
@@ -617,6 +618,10 @@ def _with_start(pair: DataPair, unbroken: UnbrokenLog, db: DbFacts) -> tuple[Dat
         raise FormatError(_("no .snap file is old enough, and none can be made at entry {index}", index=index))
     name, content = f"{known:016x}-{index:016x}.snap", _snap_file(db, state, known)
     appended = _records(stretch, index, known, state)
+    # A later .snap without keys shows that those writes were deleted. As a doubt, the loss also keeps the backups.
+    if stretch.v2.written and not any(snap.index >= index for snap in snaps):
+        doubt = joined("; ", filter(None, (pair.base.doubt, _V2_LOST)))
+        pair = replace(pair, base=replace(pair.base, doubt=doubt), loses_v2=True)
     return _assembled(replace(pair, snap=name, made_snap=content.hex(), appended=appended), unbroken)
 
 

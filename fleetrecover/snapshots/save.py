@@ -35,6 +35,7 @@ from fleetrecover.planning.restore_inputs import are_strangers
 from fleetrecover.remote import fan_out, look_at
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots import archive, definitions
+from fleetrecover.snapshots._v2_keys import note_v2_keys
 from fleetrecover.snapshots.bucket import BucketStore, upload_metadata
 from fleetrecover.snapshots.catalogue import SnapshotState
 from fleetrecover.snapshots.permissions import refuse_without_snapshots
@@ -167,6 +168,7 @@ def save(
             events.note(_("uploaded to {url}", url=uploaded))  # said now, because the next step can fail
         placed = place(fleet, transport, survey, packed, digest, progress)
         path = posixpath.join(fleet.etcd.snapshots, packed.name)
+    note_v2_keys(survey, transport, events, node)  # last, so that it delays no snapshot
     return SavedSnapshot(
         bare, source, node.healthy, content, size, digest, placed, fetched, path, uploaded, upload_error
     )

@@ -28,6 +28,7 @@ from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning.ending import advice_of
 from fleetrecover.remote import fan_out, look_at
 from fleetrecover.runtime import runtime_of
+from fleetrecover.snapshots._v2_keys import note_v2_keys
 from fleetrecover.snapshots.permissions import refuse_without_snapshots
 from fleetrecover.snapshots.save import recorded_members
 from fleetrecover.steps import ROLLING
@@ -83,6 +84,8 @@ def schedule(fleet: Fleet, transport: Transport, events: Events, wanted: Schedul
                 login=paths.login,
             )
         )
+    for node in survey.healthy[:1]:
+        note_v2_keys(survey, transport, events, node)
     rows = status(fleet, transport)
     for row in rows:
         if row.rolling is not None and row.rolling.running:

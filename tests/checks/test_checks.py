@@ -318,7 +318,8 @@ def test_obstacles_to_the_next_etcd_version_are_reported() -> None:
     seen = of_version(healthy_survey(), "3.5.30")
     log = seen.node("n2").log
     assert log is not None
-    assert bad(report(with_node_facts(seen, "n2", log=replace(log, v2=V2Left(kept=True))))) == {"upgrade": ["v2-keys"]}
+    with_keys = with_node_facts(seen, "n2", log=replace(log, v2=V2Left(kept=True)))
+    assert bad(report(with_keys)) == {"upgrade": ["v2-keys"], "snapshots": ["snapshot-lacks-v2"]}
     own = container_with_flags("3.6.14", "--experimental-initial-corrupt-check")
     made = report(
         with_node_facts(of_version(healthy_survey(), "3.6.14"), "n3", containers=(replace(own, state="running"),))
@@ -327,3 +328,12 @@ def test_obstacles_to_the_next_etcd_version_are_reported() -> None:
     [found] = upgrade.findings
     assert (found.code, found.severity) == ("flags-go", Severity.INFO)
     assert "etcd 3.7 rejects --experimental-initial-corrupt-check, which n3 uses" in found.message
+
+
+@pytest.mark.parametrize(
+    ("v2", "warns"), [(V2Left(kept=True), True), (V2Left(5, 5, written=5), True), (V2Left(5, 5), False)]
+)
+def test_the_snapshots_check_warns_of_v2_keys_but_not_of_v2_reads(v2: V2Left, warns: bool) -> None:
+    seen = healthy_survey()
+    seen = with_node_facts(seen, "n2", log=replace(seen.node("n2").log, v2=v2))
+    assert bad(report(seen)).get("snapshots", []) == ["snapshot-lacks-v2"] * warns
