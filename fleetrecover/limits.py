@@ -159,6 +159,8 @@ CHANGE = 60.0
 """The default for a change, such as a few renames."""
 STOP_GRACE = 30
 """Between SIGTERM and SIGKILL when etcd is stopped, so that it can flush its data and transfer leadership."""
+SHORT_GRACE = 2
+"""The same for a member that serves nobody. Its shutdown can wait for minutes for clients and dead peers."""
 CONTAINER = 90.0
 """Stopping, starting, renaming or removing a container. It includes STOP_GRACE."""
 RUN = 120.0
@@ -243,7 +245,7 @@ FENCE = Tries(attempts=8, total=20.0, first=0.5, longest=4.0)
 SETTLE = 4.0
 """How long the restarted dependent containers must stay up."""
 HEAD_START = 20.0
-"""The head start of the member with the most data before the others are started, unless it responds sooner."""
+"""Until the member with the most data runs after an undo. The others are started after it."""
 VERIFY_PAUSE = 2.0
 """The pause before a failed final check is repeated, while the cluster may still be settling."""
 VERIFY_LOOKS = 10

@@ -144,7 +144,7 @@ def run_config(_: Any, host: str, container: Text = None, inventory: Text = None
 def fence(
     _: Any, inventory: Text = None, host: Text = None, dead: Text = None, survivor: Text = None, yes: Text = None
 ) -> None:
-    """5. Stop every etcd gracefully, remove its restart policy and rename it."""
+    """5. Stop every etcd, remove its restart policy and rename it."""
     step("fence", inventory, host, dead, survivor, yes)
 
 

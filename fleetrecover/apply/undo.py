@@ -33,16 +33,22 @@ def release_restored_unit(driver: Driver, step: s.ReleaseUnit) -> str | None:
 
 
 def give_head_start(driver: Driver, node: str, name: str) -> None:
-    """Give the member with the most data a head start: wait until it responds or exits, or the timeout passes."""
+    """Wait until the member with the most data has started. It answers no client before the others give it a quorum."""
 
-    def told() -> bool:
+    def has_started() -> bool:
         state = instance_state(driver, node, name)
-        return (state is not None and state.ended) or driver.try_read(node, driver.ctl(node).status()) is not None
+        return state is not None and state.status != "created"
 
     try:
-        wait(driver, told, what=_("etcd on {node} to respond", node=node), timeout=limits.HEAD_START, host=node)
-    except RemoteError:
-        driver.events.note(_("{node} was started but does not respond (expected without a quorum)", node=node))
+        wait(
+            driver,
+            has_started,
+            what=_("{member_name} to start", member_name=node),
+            timeout=limits.HEAD_START,
+            host=node,
+        )
+    except RemoteError as error:  # the final check reports a member that does not run
+        driver.events.note(error.message)
 
 
 def restart_dependents(driver: Driver, step: s.StartStopped) -> str:

@@ -256,16 +256,16 @@ processes are found by the container id in their cgroup.
 """
 
 
-def _stop(cli: str, name: str) -> str:
-    return f"{cli} stop -t {limits.STOP_GRACE} {name}"
+def _stop(cli: str, name: str, grace: int) -> str:
+    return f"{cli} stop -t {grace} {name}"
 
 
-def _stopped(cli: str, name: str, *, unless: str = "") -> list[str]:
-    """Return lines that stop a container gracefully, even if the runtime has lost track of it. Arguments are quoted.
+def _stopped(cli: str, name: str, grace: int = limits.STOP_GRACE, *, unless: str = "") -> list[str]:
+    """Return lines that stop a container, even if the runtime has lost track of it. Arguments are quoted.
 
     If the command `unless` succeeds, the container has exited: `stop` is skipped, but stray processes are still killed.
     """
-    stop = f"{_stop(cli, name)} >/dev/null"
+    stop = f"{_stop(cli, name, grace)} >/dev/null"
     return [UNSEEN, f"{unless} || {stop}" if unless else stop, f"unseen {cli} {name} || :"]
 
 
@@ -281,8 +281,10 @@ def _minding(name: str, lines: Sequence[str], *, timeout: float, undo: str = "")
     return Action.of(name, [f"export {ONE_THREAD}", *lines], timeout=timeout, undo=undo, shown=shown)
 
 
-def fence(cli: str, container_id: str, name: str, kept_name: str, *, paused: bool = False) -> Action:
-    """Disable etcd's restart policy, stop it gracefully so that it flushes its commit index, and rename it."""
+def fence(
+    cli: str, container_id: str, name: str, kept_name: str, *, paused: bool = False, grace: int = limits.STOP_GRACE
+) -> Action:
+    """Disable etcd's restart policy, stop it, and rename it. It is killed `grace` seconds after SIGTERM."""
     cli = quote(cli)
     cid = quote(container_id)
     action = _minding(
@@ -295,7 +297,7 @@ def fence(cli: str, container_id: str, name: str, kept_name: str, *, paused: boo
             f"said=$({cli} inspect -f '{{{{.RestartCount}}}} {{{{.State.Status}}}} {{{{.Name}}}}' {cid})",
             "set -- $said",
             f'[ "$1" = 0 ] || sleep {limits.DEAF:g} 2>/dev/null || sleep 1',
-            *_stopped(cli, cid, unless='[ "$1 $2" = "0 exited" ]'),
+            *_stopped(cli, cid, grace, unless='[ "$1 $2" = "0 exited" ]'),
             # docker has a slash before the name, podman none
             f'[ "${{3#/}}" = {quote(kept_name)} ] || {cli} rename {cid} {quote(kept_name)}',
         ],
@@ -309,7 +311,7 @@ def fence(cli: str, container_id: str, name: str, kept_name: str, *, paused: boo
     )
     return action.outlined(
         f"{cli} update --restart=no {quote(name)}",
-        _stop(cli, quote(name)),
+        _stop(cli, quote(name), grace),
         f"{cli} rename {quote(name)} {quote(kept_name)}",
     )
 
@@ -401,7 +403,7 @@ def load_image(cli: str, reference: str, image_id: str) -> Action:
     )
 
 
-def remove_container(cli: str, name: str, run_label: str, run: str) -> Action:
+def remove_container(cli: str, name: str, run_label: str, run: str, *, grace: int = limits.STOP_GRACE) -> Action:
     """Stop and remove a container, but only if it carries this run's label."""
     cli = quote(cli)
     label = "{{index .Config.Labels " + json.dumps(run_label) + "}}"
@@ -413,13 +415,13 @@ def remove_container(cli: str, name: str, run_label: str, run: str) -> Action:
             "its=${said%% *} said=${said#* }",
             f'[ "${{said#* }}" = {quote(run)} ] || exit {NAME_TAKEN}',
             f'case ${{said%% *}} in no|"") ;; *) {cli} update --restart=no "$its" >/dev/null ;; esac',
-            *_stopped(cli, '"$its"'),
+            *_stopped(cli, '"$its"', grace),
             f'{cli} rm "$its" >/dev/null',
         ],
         timeout=limits.CONTAINER,
         undo=_("the run created this container and can create it again"),
     )
-    return action.outlined(_stop(cli, quote(name)), f"{cli} rm {quote(name)}")
+    return action.outlined(_stop(cli, quote(name), grace), f"{cli} rm {quote(name)}")
 
 
 def restart_container(cli: str, name: str) -> Action:

@@ -296,12 +296,18 @@ def record(paths: RunPaths, ids: Sequence[str], data: str) -> Action:
     )
 
 
-def fence(identity: str, name: str, keep_as: str) -> Action:
+def _killing(grace: int) -> list[str]:
+    """Return the line that shortens the waits for the kubelet's own stop, and for ours after it."""
+    return [f"FR_GRACE={grace} FR_TAKE_OVER={grace}"] if grace < limits.STOP_GRACE else []
+
+
+def fence(identity: str, name: str, keep_as: str, *, grace: int = limits.STOP_GRACE) -> Action:
     """Move the manifest out of the kubelet's directory, and check that no etcd container or listener remains."""
     kept = quote(file_of(keep_as))
     return _action(
         "fence",
         [
+            *_killing(grace),
             f"find_manifest {quote(identity)}",
             f'target="$fenced_dir"/{kept}',
             'mkdir -p "$fenced_dir"',
@@ -503,12 +509,13 @@ def stop(name: str) -> Action:
     return _action("stop", lines, shown=f"kill ITS-PROCESS   (of the container {name})")
 
 
-def remove(name: str, run: str) -> Action:
+def remove(name: str, run: str, *, grace: int = limits.STOP_GRACE) -> Action:
     """Stop and remove an active or fenced manifest and its container, if it has that run's label."""
     file = quote(file_of(name))
     return _action(
         "remove-container",
         [
+            *_killing(grace),
             f'for manifest in "$manifests"/{file} "$fenced_dir"/{file}; do',
             '  [ -e "$manifest" ] || continue',
             f'  grep -qF {quote(f"{RUN_LABEL}: {run}")} "$manifest" || exit {NAME_TAKEN}',

@@ -235,11 +235,18 @@ def record(paths: RunPaths, ids: Sequence[str], data: str) -> Action:
     )
 
 
-def fence(identity: str, name: str, keep_as: str) -> Action:
-    """Block every start of an instance, and stop it gracefully."""
+def _killing(grace: int) -> list[str]:
+    """Return the line that makes `stop_unit` kill etcd after a short grace. The full one is the unit's own timeout."""
+    return [f"kill_after={grace}"] if grace < limits.STOP_GRACE else []
+
+
+def fence(identity: str, name: str, keep_as: str, *, grace: int = limits.STOP_GRACE) -> Action:
+    """Block every start of an instance, and stop it."""
     unit = identity.partition("+")[0]
+    kill = f"; after {grace} s: systemctl kill --signal=KILL {unit}" if grace < limits.STOP_GRACE else ""
     return _action(
         "fence",
+        *_killing(grace),
         f"instance={quote(identity)} unit={quote(unit)}",
         f'rename_instance "$instance" {quote(keep_as)}',
         # The unit may be running another instance by now.
@@ -247,7 +254,7 @@ def fence(identity: str, name: str, keep_as: str) -> Action:
         '  "$instance"|"") block_unit "$unit"; remove_override "$unit"; reload_systemd; stop_unit "$unit" ;;',
         "esac",
         undo=f"rm {SETTINGS}/{unit}.d/{HELD}; systemctl daemon-reload; systemctl start {unit}, where it ran",
-        shown=f"write {SETTINGS}/{unit}.d/{HELD}: AssertPathExists=…; systemctl daemon-reload; systemctl stop {unit}",
+        shown=f"write {SETTINGS}/{unit}.d/{HELD}: AssertPathExists=…; systemctl daemon-reload; systemctl stop {unit}{kill}",
     )
 
 
@@ -323,10 +330,11 @@ def autostart(name: str, policy: str) -> Action:
     )
 
 
-def remove(name: str, run: str) -> Action:
+def remove(name: str, run: str, *, grace: int = limits.STOP_GRACE) -> Action:
     """Stop and remove an instance that this run created."""
     return _action(
         "remove-container",
+        *_killing(grace),
         f"instance=$(instance_named {quote(name)})",
         '[ -n "$instance" ] || exit 0',
         f'[ "$(cat "$records/$instance/run" 2>/dev/null)" = {quote(run)} ] || exit {NAME_TAKEN}',

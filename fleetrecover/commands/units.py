@@ -118,8 +118,16 @@ def hold_unit(paths: RunPaths, unit: str) -> Action:
     )
 
 
-def stop_unit(cli: str, paths: RunPaths, unit: str, name: str, containers: Sequence[tuple[str, str, bool]]) -> Action:
-    """Stop a held unit and its containers gracefully. `containers` are (id, backup name, paused).
+def stop_unit(
+    cli: str,
+    paths: RunPaths,
+    unit: str,
+    name: str,
+    containers: Sequence[tuple[str, str, bool]],
+    *,
+    grace: int = limits.STOP_GRACE,
+) -> Action:
+    """Stop a held unit and its containers, which get `grace` seconds. `containers` are (id, backup name, paused).
 
     They are renamed first, so that the unit's own cleanup (`docker rm`) does not find them. One whose backup name is
     `name` is removed when it stops, which may take a moment. Exit codes: NOT_HELD, RUNS_ON, MADE_ANEW (another
@@ -138,11 +146,11 @@ def stop_unit(cli: str, paths: RunPaths, unit: str, name: str, containers: Seque
             f'  if [ "${{said#/}}" != {quote(aside)} ] && ! said=$({docker} rename {cid} {quote(aside)} 2>&1); then',
             # Docker 20.10 cannot rename a container that waits for its restart. The unit has seen that one exit already.
             '    case $said in *sandbox*"not found"*) ;; *) echo "$said" >&2; exit 1 ;; esac',
-            f"    {docker} stop -t 30 {cid} >/dev/null",
+            f"    {docker} stop -t {grace} {cid} >/dev/null",
             f"    {docker} rename {cid} {quote(aside)}",
             "  fi",
             *([f"  {docker} unpause {cid} >/dev/null 2>&1 || true"] if paused else []),
-            f"  {docker} stop -t 30 {cid} >/dev/null",
+            f"  {docker} stop -t {grace} {cid} >/dev/null",
             "fi",
         ]
     lines += [
@@ -155,7 +163,7 @@ def stop_unit(cli: str, paths: RunPaths, unit: str, name: str, containers: Seque
         "  sleep 1",
         "done",
     ]
-    shown = [f"{cli} rename {cid} {aside}; {cli} stop -t 30 {cid}" for cid, aside, __ in containers]
+    shown = [f"{cli} rename {cid} {aside}; {cli} stop -t {grace} {cid}" for cid, aside, __ in containers]
     return _action(
         "stop-unit",
         lines,

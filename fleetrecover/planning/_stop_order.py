@@ -1,10 +1,44 @@
-"""The order in which the members of a serving cluster are stopped."""
+"""The order in which members are stopped, and how long each may take."""
 
 from __future__ import annotations
 
-from fleetrecover.facts import Survey
+from fleetrecover import limits
+from fleetrecover.facts import Container, NodeFacts, Survey
 from fleetrecover.language import _
-from fleetrecover.steps import Fence, RemoveOurs, Stage, StopUnit, stage
+from fleetrecover.runtime import is_rancher
+from fleetrecover.steps import Fence, FenceTarget, RemoveOurs, Stage, StopUnit, stage
+from fleetrecover.util.text import version_numbers
+
+
+def fence_target(node: NodeFacts, instance: Container, keep_as: str, *, keeps_serving: bool) -> FenceTarget:
+    """Return an instance as one to stop, and to keep under the name `keep_as`."""
+    grace = stop_grace(node, instance, keeps_serving=keeps_serving)
+    return FenceTarget(instance.id, instance.name, keep_as, instance.state == "paused", grace=grace)
+
+
+def stop_grace(node: NodeFacts, instance: Container, *, keeps_serving: bool) -> int:
+    """Return the seconds between SIGTERM and SIGKILL. `keeps_serving`: the cluster stays available during the run.
+
+    etcd flushes an entry before it acknowledges it, so a kill loses no write. A member that serves nobody still waits in its
+    shutdown: 15 s for its clients, and as a former leader until TCP gives up on its dead peers.
+    """
+    is_whole_server = instance.server is not None or is_rancher(instance.spec)
+    may_skip_fsync = instance.config is None or instance.config.unsafe_no_fsync
+    if is_whole_server or may_skip_fsync:
+        return limits.STOP_GRACE
+    if node.status is not None and node.status.leader_id == 0:  # it has answered, so it is not defragmenting either
+        return limits.SHORT_GRACE
+    if keeps_serving or _may_break_if_killed(node):
+        return limits.STOP_GRACE
+    return limits.SHORT_GRACE
+
+
+def _may_break_if_killed(node: NodeFacts) -> bool:
+    """etcd 3.5.0 to 3.5.5 can skip or repeat entries after a kill while it applies or defragments (etcd#13766, etcd#14685)."""
+    if node.status is not None:
+        return (3, 5) <= version_numbers(node.status.version) <= (3, 5, 5)
+    stored = version_numbers(node.db.cluster_version, 2) if node.db is not None else ()
+    return stored in ((), (3, 5))
 
 
 def leader_last(survey: Survey, stopping: Stage | None) -> list[Stage | None]:

@@ -86,6 +86,11 @@ class PlanContext:
         return self.remedy is Remedy.RESET
 
     @property
+    def keeps_serving(self) -> bool:
+        """Whether the cluster stays available during the run."""
+        return self.remedy in (Remedy.REPAIR, Remedy.FINISH)
+
+    @property
     def bump(self) -> int:
         """By how much the survivor's revision is raised; 0 if it is not."""
         return self.revision.bump if self.revision is not None else 0

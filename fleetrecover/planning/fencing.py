@@ -60,7 +60,7 @@ def fence(ctx: PlanContext, node: NodeFacts) -> list[Step]:
         for container in stopping
         if container.spec is not None and container.vanishes and recreated_by_unit(node, container)
     ]
-    targets = aside_targets(paths, node, lasting)
+    targets = aside_targets(paths, node, lasting, keeps_serving=ctx.keeps_serving)
     return [*steps, *([Fence(node.name, paths, data, targets)] if targets else [])]
 
 

@@ -279,7 +279,7 @@ def _fence(ctx: PlanContext, job: RestoreJob, node: NodeFacts, *, target: bool) 
         if container.role is not Role.QUARANTINE and (container.armed or container.name == ctx.instance_name(node))
     ]
     if stopping:
-        steps.append(Fence(*ctx.where(node), aside_targets(ctx.paths(node), node, stopping)))
+        steps.append(Fence(*ctx.where(node), aside_targets(ctx.paths(node), node, stopping, keeps_serving=False)))
     return steps
 
 

@@ -24,7 +24,7 @@ from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths
 from fleetrecover.commands.restore import RestoreState
 from fleetrecover.facts import RESTORE, Container, NodeFacts, Proof, RunDir, Survey, set_aside_by
 from fleetrecover.language import _, formatted, ngettext
-from fleetrecover.planning._stop_order import leader_last
+from fleetrecover.planning._stop_order import fence_target, leader_last, stop_grace
 from fleetrecover.planning.undo_safety import (
     left_behind,
     refuse_beside,
@@ -40,7 +40,6 @@ from fleetrecover.steps import (
     ROLLING,
     BeginUndo,
     Fence,
-    FenceTarget,
     MarkUndone,
     PutContainerBack,
     PutDataBack,
@@ -326,7 +325,7 @@ def _gone(survey: Survey, node: NodeFacts, run_dir: RunDir) -> list[str]:
 
 
 def _units(survey: Survey, run: str) -> Units:
-    return Units(survey, run, lambda node: where(node, run))
+    return Units(survey, run, lambda node: where(node, run), keeps_serving=False)
 
 
 def _hold(survey: Survey, node: NodeFacts, run: str, starting: StartOrder) -> list[Step]:
@@ -395,18 +394,19 @@ def _stop(survey: Survey, node: NodeFacts, run: str, starting: StartOrder) -> li
     steps: list[Step] = []
     ours = _ours(node, run)
     if ours:
-        steps.append(RemoveOurs(node.name, paths, data, tuple(c.name for c in ours)))
+        grace = max(stop_grace(node, c, keeps_serving=False) for c in ours)
+        steps.append(RemoveOurs(node.name, paths, data, tuple(c.name for c in ours), grace=grace))
     if _stops_units(node, run, starting):
         units = _units(survey, run)
         steps += units.stop(node, units.aside(node))
     targets = [
-        FenceTarget(c.id, c.name, _backup_name(run_dir, paths, c), c.state == "paused")
+        fence_target(node, c, _backup_name(run_dir, paths, c), keeps_serving=False)
         for c in node.containers
         if c.id in run_dir.names
         and not c.vanishes  # its unit stops it
         and (started(survey, node, run_dir, c) or (c.armed and (run_dir.names[c.id] in held or moves(node, run_dir))))
     ]
-    targets += aside_targets(paths, node, _made_meanwhile(node, run_dir))
+    targets += aside_targets(paths, node, _made_meanwhile(node, run_dir), keeps_serving=False)
     if targets:
         steps.append(Fence(node.name, paths, data, tuple(targets)))
     return steps

@@ -19,6 +19,7 @@ from fleetrecover.cluster.supervisors import cannot_hold, units_of
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.facts import Container, NodeFacts, Survey
 from fleetrecover.language import _
+from fleetrecover.planning._stop_order import fence_target
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.runtime import remakes
 from fleetrecover.steps import FenceTarget
@@ -44,12 +45,13 @@ def unheld(survey: Survey, node: NodeFacts, steps: Sequence[s.Step]) -> frozense
 
 
 class Units:
-    """Plans the steps for systemd units in one run."""
+    """Plans the steps for systemd units in one run. `keeps_serving`: the cluster stays available meanwhile."""
 
-    def __init__(self, survey: Survey, run: str, where: Where) -> None:
+    def __init__(self, survey: Survey, run: str, where: Where, *, keeps_serving: bool = True) -> None:
         self.survey = survey
         self.run = run
         self.where = where
+        self.keeps_serving = keeps_serving
 
     def around(
         self,
@@ -103,9 +105,8 @@ class Units:
         """
         paths, data = self.where(node)
         names = {c.id: c.given_name for c in node.containers}
-        leaving = tuple(
-            s.FenceTarget(c.id, c.name, c.name, c.state == "paused") for c in node.theirs if c.vanishes and c.running
-        )
+        vanishing = [c for c in node.theirs if c.vanishes and c.running]
+        leaving = tuple(fence_target(node, c, c.name, keeps_serving=self.keeps_serving) for c in vanishing)
         for name, (unit, about) in units_of(self.survey, node).items():
             own = tuple(target for target in (*targets, *leaving) if names.get(target.id) == about)
             ends = unit.active or any(target in leaving for target in own)
@@ -135,15 +136,19 @@ class Units:
     def aside(self, node: NodeFacts) -> tuple[s.FenceTarget, ...]:
         """Return fence targets for the node's own containers that survive a stop."""
         paths, _ = self.where(node)
-        return aside_targets(paths, node, (c for c in node.theirs if not c.vanishes))
+        return aside_targets(paths, node, (c for c in node.theirs if not c.vanishes), keeps_serving=self.keeps_serving)
 
 
 def units_of_plan(ctx: PlanContext) -> Units:
     """Return the unit planner for a context."""
-    return Units(ctx.survey, ctx.run, lambda node: (ctx.paths(node), ctx.data_dir(node)))
+    return Units(
+        ctx.survey, ctx.run, lambda node: (ctx.paths(node), ctx.data_dir(node)), keeps_serving=ctx.keeps_serving
+    )
 
 
-def aside_targets(paths: RunPaths, node: NodeFacts, containers: Iterable[Container]) -> tuple[FenceTarget, ...]:
+def aside_targets(
+    paths: RunPaths, node: NodeFacts, containers: Iterable[Container], *, keeps_serving: bool = True
+) -> tuple[FenceTarget, ...]:
     """Return the containers with unique backup names. One that already has a backup name keeps it."""
     taken = {container.name for container in node.containers}
     targets: list[FenceTarget] = []
@@ -152,5 +157,5 @@ def aside_targets(paths: RunPaths, node: NodeFacts, containers: Iterable[Contain
         while keep_as != container.name and keep_as in taken:
             keep_as += "-"
         taken.add(keep_as)
-        targets.append(FenceTarget(container.id, container.name, keep_as, container.state == "paused"))
+        targets.append(fence_target(node, container, keep_as, keeps_serving=keeps_serving))
     return tuple(targets)

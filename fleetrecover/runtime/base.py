@@ -412,7 +412,7 @@ class Instances(Protocol):
         ...
 
     def fence(self, identity: str, name: str, keep_as: str, *, paused: bool = False) -> Action:
-        """Return the action that stops an instance gracefully, keeps it stopped across reboots, and renames it `keep_as`."""
+        """Return the action that stops an instance, keeps it stopped across reboots, and renames it `keep_as`."""
         ...
 
     def launch(self, definition: Definition, name: str) -> Action:

@@ -135,6 +135,9 @@ class Containers(ContainerDefinitions):
     cli: str = "docker"
     has_login: bool = False
     stretch: float = field(default=1.0, kw_only=True)  # for etcdctl's timeouts
+    grace: int = field(
+        default=STOP_GRACE, kw_only=True
+    )  # seconds until an instance that is fenced or removed is killed
 
     @property
     def name(self) -> str:
@@ -242,8 +245,8 @@ class Containers(ContainerDefinitions):
         return containers.record_containers(self.cli, paths, ids, data)
 
     def fence(self, identity: str, name: str, keep_as: str, *, paused: bool = False) -> Action:
-        """Stop a container gracefully, remove its restart policy and rename it."""
-        return containers.fence(self.cli, identity, name, keep_as, paused=paused)
+        """Stop a container, remove its restart policy and rename it."""
+        return containers.fence(self.cli, identity, name, keep_as, paused=paused, grace=self.grace)
 
     def launch(self, definition: Definition, name: str) -> Action:
         """Run `docker run`, passing the environment on standard input."""
@@ -292,7 +295,7 @@ class Containers(ContainerDefinitions):
 
     def remove(self, name: str, run: str) -> Action:
         """Stop and remove a container, if it has that run's label."""
-        return containers.remove_container(self.cli, name, RUN_LABEL, run)
+        return containers.remove_container(self.cli, name, RUN_LABEL, run, grace=self.grace)
 
     def remove_kept(self, identity: str, name: str) -> Action:
         """Remove a backup container."""
@@ -312,7 +315,7 @@ class Containers(ContainerDefinitions):
 
     def stop_unit(self, paths: RunPaths, unit: str, name: str, targets: Sequence[tuple[str, str, bool]]) -> Action:
         """Stop a blocked unit and its containers."""
-        return units.stop_unit(self.cli, paths, unit, name, targets)
+        return units.stop_unit(self.cli, paths, unit, name, targets, grace=self.grace)
 
     def release_unit(self, paths: RunPaths, unit: str, name: str, *, remakes: bool) -> Action:
         """Unblock a unit."""

@@ -36,6 +36,7 @@ from fleetrecover.docker.spec import ContainerSpec, container_spec
 from fleetrecover.errors import FleetRecoverError, FormatError, Unsupported
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Definition, Role
 from fleetrecover.language import _
+from fleetrecover.limits import STOP_GRACE
 from fleetrecover.model import Command, Result
 from fleetrecover.runtime import manual, pod_manifest
 from fleetrecover.runtime.base import Defined, InstanceState, Listed, Read
@@ -163,6 +164,9 @@ class StaticPods(ContainerDefinitions):
     name: str = "static-pod"
     has_login: bool = False
     stretch: float = field(default=1.0, kw_only=True)  # for etcdctl's timeouts
+    grace: int = field(
+        default=STOP_GRACE, kw_only=True
+    )  # seconds until an instance that is fenced or removed is killed
 
     @property
     def hand(self) -> PodManualCommands:
@@ -263,7 +267,7 @@ class StaticPods(ContainerDefinitions):
 
     def fence(self, identity: str, name: str, keep_as: str, *, paused: bool = False) -> Action:
         """Move the manifest out, and wait until the pod has stopped."""
-        return pods.fence(identity, name, keep_as)
+        return pods.fence(identity, name, keep_as, grace=self.grace)
 
     def launch(self, definition: Definition, name: str) -> Action:
         """Start an instance through the container runtime, or through the kubelet if it has a restart policy."""
@@ -307,7 +311,7 @@ class StaticPods(ContainerDefinitions):
 
     def remove(self, name: str, run: str) -> Action:
         """Stop and remove an instance, if it has that run's label."""
-        return pods.remove(name, run)
+        return pods.remove(name, run, grace=self.grace)
 
     def remove_kept(self, identity: str, name: str) -> Action:
         """Remove a backup manifest."""

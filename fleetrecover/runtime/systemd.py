@@ -28,6 +28,7 @@ from fleetrecover.errors import Unsupported
 from fleetrecover.etcd.config import EtcdConfig, client_endpoint
 from fleetrecover.facts import Container, Definition, Role
 from fleetrecover.language import _, formatted
+from fleetrecover.limits import STOP_GRACE
 from fleetrecover.model import Command, Result
 from fleetrecover.runtime import systemd_facts
 from fleetrecover.runtime.base import Defined, InstanceState, Listed, Read
@@ -131,6 +132,9 @@ class Systemd(ServiceDefinitions):
 
     has_login: bool = False
     stretch: float = field(default=1.0, kw_only=True)  # for etcdctl's timeouts
+    grace: int = field(
+        default=STOP_GRACE, kw_only=True
+    )  # seconds until an instance that is fenced or removed is killed
 
     @property
     def name(self) -> str:
@@ -274,7 +278,7 @@ class Systemd(ServiceDefinitions):
 
     def fence(self, identity: str, name: str, keep_as: str, *, paused: bool = False) -> Action:
         """Block the unit with a drop-in, and stop it."""
-        return services.fence(identity, name, keep_as)
+        return services.fence(identity, name, keep_as, grace=self.grace)
 
     def launch(self, definition: Definition, name: str) -> Action:
         """Start the definition through a drop-in on the unit of that name, or in a unit of its own if it is isolated."""
@@ -308,7 +312,7 @@ class Systemd(ServiceDefinitions):
 
     def remove(self, name: str, run: str) -> Action:
         """Stop and remove an instance that this run created."""
-        return services.remove(name, run)
+        return services.remove(name, run, grace=self.grace)
 
     def remove_kept(self, identity: str, name: str) -> Action:
         """Delete the record of a backup instance."""

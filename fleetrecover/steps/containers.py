@@ -13,22 +13,24 @@ from fleetrecover.commands.shell import quote
 from fleetrecover.facts import Definition
 from fleetrecover.language import _, ngettext
 from fleetrecover.runtime import Runtime
+from fleetrecover.runtime._grace import with_grace
 from fleetrecover.steps.base import ActionStep, Explained, Launch, OwnAffair, Step, said, together
 
 
 @dataclass(frozen=True)
 class FenceTarget:
-    """A container to stop and keep as a backup under the name `keep_as`."""
+    """A container to stop and keep as a backup under the name `keep_as`. It is killed `grace` seconds after SIGTERM."""
 
     id: str
     name: str
     keep_as: str
     paused: bool = False
+    grace: int = field(default=limits.STOP_GRACE, kw_only=True)
 
 
 @dataclass(frozen=True)
 class Fence(ActionStep):
-    """Stop every etcd on the node gracefully, remove the restart policies, and rename the containers as backups."""
+    """Stop every etcd on the node, remove the restart policies, and rename the containers as backups."""
 
     words: ClassVar[str] = _("stop and fence etcd")
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
@@ -37,12 +39,20 @@ class Fence(ActionStep):
     targets: tuple[FenceTarget, ...]
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        return tuple(rt.fence(t.id, t.name, t.keep_as, paused=t.paused) for t in self.targets)
+        return tuple(with_grace(rt, t.grace).fence(t.id, t.name, t.keep_as, paused=t.paused) for t in self.targets)
 
     def explain(self, rt: Runtime) -> Explained:
         names = ", ".join(target.name for target in self.targets)
+        grace = max((target.grace for target in self.targets), default=limits.STOP_GRACE)
+        title = _("stop {names} gracefully, disable its restart policy and rename it as a backup", names=names)
+        if grace < limits.STOP_GRACE:
+            title = _(
+                "stop {names} (SIGKILL after {seconds} s), disable its restart policy and rename it as a backup",
+                names=names,
+                seconds=grace,
+            )
         return self.said(
-            _("stop {names} gracefully, disable its restart policy and rename it as a backup", names=names),
+            title,
             _("the nodes were just re-checked"),
             _("no etcd runs on the node, and its WAL is read again"),
             rt=rt,
@@ -386,9 +396,10 @@ class RemoveOurs(ActionStep):
     words: ClassVar[str] = _("remove the run's containers")
 
     names: tuple[str, ...]
+    grace: int = field(default=limits.STOP_GRACE, kw_only=True)
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        return tuple(rt.remove(name, self.paths.run) for name in self.names)
+        return tuple(with_grace(rt, self.grace).remove(name, self.paths.run) for name in self.names)
 
     def explain(self, rt: Runtime) -> Explained:
         title = _("stop and remove {names}, created by the run", names=", ".join(self.names))
@@ -402,7 +413,7 @@ class RemoveOurs(ActionStep):
 class PutContainerBack(ActionStep):
     """Restore a container's name and restart policy, and start it if it was running.
 
-    With `wait`, wait until it responds before other members are started.
+    With `wait`, wait until it runs before other members are started.
     """
 
     words: ClassVar[str] = _("restore the original container")

@@ -10,6 +10,7 @@ from fleetrecover.commands import units
 from fleetrecover.commands.base import Action
 from fleetrecover.language import _
 from fleetrecover.runtime import Runtime
+from fleetrecover.runtime._grace import with_grace
 from fleetrecover.steps.base import ActionStep, Explained, Step, said
 from fleetrecover.steps.containers import FenceTarget
 
@@ -36,7 +37,7 @@ class HoldUnit(ActionStep):
 
 @dataclass(frozen=True)
 class StopUnit(ActionStep):
-    """Gracefully stop a blocked unit and its processes, after renaming its containers (called `name`) as backups."""
+    """Stop a blocked unit and its processes, after renaming its containers (called `name`) as backups."""
 
     words: ClassVar[str] = _("stop the unit and its container")
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
@@ -47,11 +48,12 @@ class StopUnit(ActionStep):
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
         targets = [(target.id, target.keep_as, target.paused) for target in self.targets]
-        return (rt.stop_unit(self.paths, self.unit, self.name, targets),)
+        grace = max((target.grace for target in self.targets), default=limits.STOP_GRACE)
+        return (with_grace(rt, grace).stop_unit(self.paths, self.unit, self.name, targets),)
 
     def explain(self, rt: Runtime) -> Explained:
         return self.said(
-            _("stop the unit {unit} and its container {name} gracefully", unit=self.unit, name=self.name),
+            _("stop the unit {unit} and its container {name}", unit=self.unit, name=self.name),
             _("the unit is blocked"),
             _("the unit is stopped, and no container is named {name}", name=self.name),
             rt=rt,

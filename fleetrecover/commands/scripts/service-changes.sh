@@ -22,8 +22,22 @@ unblock_unit() {
   rm -f "$unit_dir/$1.d/$FR_HELD"
   rmdir "$unit_dir/$1.d" 2>/dev/null || true
 }
+# Begins to stop a unit, and kills its processes if they still run after $kill_after seconds.
+hurry_unit() {
+  pid=$(unit_property "$1" MainPID)
+  systemctl stop --no-block -- "$1"
+  tries=0
+  while [ -d "/proc/${pid:-0}" ]; do
+    if [ "$tries" -ge $((kill_after * 10)) ]; then systemctl kill --signal=KILL -- "$1" 2>/dev/null || true; break; fi
+    tries=$((tries + 1))
+    sleep 0.1
+  done
+}
 stop_unit() {
-  if is_loaded "$1"; then systemctl stop -- "$1"; fi
+  if is_loaded "$1"; then
+    [ -z "${kill_after:-}" ] || hurry_unit "$1"
+    systemctl stop -- "$1"
+  fi
   case $(unit_property "$1" ActiveState) in inactive|failed|'') ;; *) exit "$FR_RUNS_ON" ;; esac
   tries=0
   # nothing restarts it: its supervisor exited with the service
