@@ -31,21 +31,18 @@ from fleetrecover.errors import (
     without_host,
 )
 from fleetrecover.facts import RESEED, NodeFacts, Proof, Survey, settle
-from fleetrecover.flows._leave_out import LeftOut, has_passed, later_run_note, own_errors
+from fleetrecover.flows._leave_out import LeftOut, later_run_note
+from fleetrecover.flows._replan import Replanner, as_confirmed
 from fleetrecover.flows.losses import losses_of_choice
-from fleetrecover.flows.observe import RecoverEnvironment, look
+from fleetrecover.flows.observe import RecoverEnvironment
 from fleetrecover.flows.salvage import assemble
-from fleetrecover.flows.session import RunHandle, new_run
+from fleetrecover.flows.session import RunHandle
 from fleetrecover.language import _, formatted
 from fleetrecover.language.message import paragraphs
 from fleetrecover.planning._failed_hosts import (
     Attempt,
     Failures,
     await_unhealthy,
-    can_do_without,
-    could_form_quorum,
-    failed_hosts,
-    forgetful_hosts,
     writable_members,
 )
 from fleetrecover.planning.agreement import check_agreement, check_caught_up
@@ -57,18 +54,15 @@ from fleetrecover.planning.conclusion import (
     excluded,
 )
 from fleetrecover.planning.ending import remaining_work
-from fleetrecover.planning.plan import Plan, RevisionAction, RevisionChange
+from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.units import HOLD
 from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.steps import (
     AddMember,
-    Adopt,
-    AdoptSeed,
     AssemblePair,
     DisarmAlarm,
     FinishRun,
     FreeSpace,
-    KeepData,
     Stage,
     Step,
 )
@@ -96,12 +90,6 @@ def _apply_fence(driver: Driver, fence: Stage, given_up: Sequence[str], serving_
             driver.stage(replace(stage, title=title))
 
 
-def _as_confirmed(options: RecoverOptions, plan: Plan) -> RecoverOptions:
-    """Return the options with which a new plan keeps the remedy and the bump of this one."""
-    bump = plan.revision.bump if plan.revision is not None else 0
-    return replace(options, confirmed_remedy=plan.remedy, confirmed_bump=bump)
-
-
 @dataclass
 class RecoveryRun:
     """A run in progress. It applies plans until the cluster is healthy or nothing more can be done."""
@@ -122,10 +110,9 @@ class RecoveryRun:
 
     def __post_init__(self) -> None:
         self._left_out = LeftOut(self.env, self._driver)
+        self._replanner = Replanner(self.env, self._left_out, self.outcomes, self.confirm_replacement)
         self._attempt: Attempt | None = None  # the current one
         self._confirmed: Attempt | None = None  # the first, as it was before any host failed
-        self._retried: set[str] = set()
-        self._later_runs: list[str] = []  # those that have rebuilt the cluster again, after a host had failed
 
     def execute(self, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> RecoveryReport:
         """Apply the confirmed plan, repair what remains, and verify the result. A host that fails is left out."""
@@ -226,95 +213,15 @@ class RecoveryRun:
 
     def _plan_after(self, failures: Failures) -> Attempt | None:
         """Return the plan with which the run continues after these failures; None if it must not do so unasked."""
-        current = self._attempt
-        if self.exact or current is None:
+        if self.exact or self._attempt is None:
             return None
-        seen, own = self._left_out.survey(), own_errors(failures)
-        if (
-            current.plan.remedy is Remedy.START
-        ):  # it has no survivor, so members that run and elect nobody are all alike
-            own = {name: error for name, error in own.items() if not seen.node(name).up}
-        failed = failed_hosts(current.survey, current.plan.steps, seen, own)
-
-        # A new plan cures some failures. A stopped member shows only at its start that it lacks entries.
-        suspects = failed or own
-        forgetful = forgetful_hosts(seen, suspects)
-        is_curable = all(name in forgetful or has_passed(seen, name, error) for name, error in suspects.items())
-        if suspects and is_curable and self._retried.isdisjoint(suspects):
-            self._retried.update(suspects)
-            self.options = replace(self.options, forgetful=self.options.forgetful | forgetful)
-            return self._plan_without(current, seen, {})
-
-        # Only a reseed that has installed its data has other members with the survivor's.
-        has_copies = (
-            current.plan.method is not None and current.plan.method.name == RESEED and not current.is_rebuilding(seen)
-        )
-        needs_survivor = current.survivor in failed and not has_copies and not writable_members(seen)
-        if not failed or needs_survivor or not self._is_only_cluster(current, seen, failed):
+        following = self._replanner.plan_after(self._attempt, self.options, failures)
+        if following is None:
             return None
-        return self._plan_without(current, self._left_out.stop(seen, failed, current.plan.run), failed)
-
-    def _plan_without(self, current: Attempt, seen: Survey, failed: Failures) -> Attempt | None:
-        """Plan as `recover --dead` would for the `failed` hosts, and leave them out if that is safe."""
-        applied, options = current.plan, self.options
-        is_rebuilding = current.is_rebuilding(seen)
-        if options.survivor in failed:
-            options = replace(options, survivor=None)
-        if is_rebuilding and applied.method is not None:
-            options = replace(options, method=applied.method.name)
-        # No plan that is accepted here loses a write, so only the confirmed one may raise the revision.
-        if not is_rebuilding or applied.revision == RevisionChange(RevisionAction.NONE):
-            options = replace(options, is_lossless=True, bump=0)
-        self.env.memory.along = ()
-        try:
-            if is_rebuilding:
-                survey, diagnosis, plan = self._look(_as_confirmed(options, applied), applied.run, failed)
-            else:
-                survey, diagnosis, plan = self._look(options, new_run(seen), failed)
-        except (Undetermined, Refused):
-            return None  # the ending reports the failures
-        # Without a plan, the failed host was the only one with work left, and is no member.
-        plan = plan or replace(applied, remedy=Remedy.FINISH, stages=(), closing=None)
-        fresh = Attempt(survey, diagnosis, plan, is_fenced=is_rebuilding and current.is_fenced)
-        if not self._is_only_cluster(current, seen, failed) or not current.keeps_every_write(seen, fresh):
-            return None
-        if applied.remedy is plan.remedy is Remedy.REPAIR and set(plan.joins) - set(applied.joins):
-            self.confirm_replacement(survey, diagnosis, plan)
-        if failed:
-            self._left_out.add(seen, failed, applied.run)
-        if plan.run != applied.run and plan.remedy is Remedy.RESET:
-            self._later_runs.append(plan.run)
-        self.options = options
+        attempt, self.options = following
         self.failures.clear()
-        self.prepare(survey, plan)
-        return fresh
-
-    def _is_only_cluster(self, current: Attempt, seen: Survey, failed: Failures) -> bool:
-        """Return whether members remain beside the failed hosts, and the absent hosts cannot form a second cluster."""
-        moved = {each.node for each in self.outcomes if each.ok and each.step == KeepData.__name__}
-        return can_do_without(seen, {*self._left_out.errors, *failed}) and not current.could_serve_elsewhere(
-            seen, moved
-        )
-
-    def _look(self, options: RecoverOptions, run: str, failed: Failures) -> tuple[Survey, Diagnosis, Plan | None]:
-        """Survey and plan without the hosts that are left out, and without the `failed` ones."""
-        env = self.env
-        if failed or self._left_out.errors:
-            env = replace(env, transport=self._left_out.transport(failed))
-        return look(env, self._left_out.options(options, failed), run=run)
-
-    def _is_expendable(self, host: str) -> bool:
-        """Return whether the run could probably continue without the host. `_plan_after` decides that."""
-        current = self._attempt
-        if self.exact or current is None or host == current.survivor:
-            return False
-        if current.survivor is None:
-            return any(node.name != host for node in current.survey.healthy)
-        installs = any(isinstance(step, Adopt | AdoptSeed) for step in current.plan.steps)
-        if not installs or any(each.ok and each.step in (Adopt.__name__, AdoptSeed.__name__) for each in self.outcomes):
-            return True  # the old members no longer count
-        present = [node.name for node in current.survey.nodes if node.accessible and node.name != host]
-        return not could_form_quorum(current.diagnosis.seats, present)
+        self.prepare(attempt.survey, attempt.plan)
+        return attempt
 
     def confirm_replacement(self, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
         """Ask again before replacing a member that the confirmed plan would have kept."""
@@ -360,6 +267,9 @@ class RecoveryRun:
         driver.is_expendable = self._is_expendable
         return driver
 
+    def _is_expendable(self, host: str) -> bool:
+        return not self.exact and self._attempt is not None and self._replanner.is_expendable(self._attempt, host)
+
     def after_hold(self, driver: Driver, plan: Plan) -> tuple[Survey, Diagnosis, Plan]:
         """Block the units, so that none can recreate a container, then survey again and require the same plan.
 
@@ -403,7 +313,7 @@ class RecoveryRun:
         self.env.memory.stopped()
         # The fence can make less seem enough: an instance that it created could be started, and a final WAL can complete
         # a proof. The run still does what was confirmed.
-        survey, diagnosis, fresh = self._plan_again(plan, _as_confirmed(self.options, plan))
+        survey, diagnosis, fresh = self._plan_again(plan, as_confirmed(self.options, plan))
         return survey, diagnosis, check_agreement(plan, agreed, fresh, diagnosis.choice)
 
     def plan_again(self, plan: Plan) -> tuple[Survey, Diagnosis, Plan | None]:
@@ -416,7 +326,7 @@ class RecoveryRun:
             reconnect = self._driver(self._attempt.survey).reconnect
             self.env.memory.awaited = {step.node: reconnect for step in plan.steps if step.node not in self.failures}
         try:
-            return self._look(replace(options, confirmed_survivor=plan.survivor), plan.run, {})
+            return self._replanner.look(replace(options, confirmed_survivor=plan.survivor), plan.run, {})
         except (Undetermined, Refused) as error:
             raise StoppedPartWay(
                 _(
@@ -506,7 +416,9 @@ class RecoveryRun:
         kubernetes = judge_kubernetes(seen, query_control_plane(seen, self.env.transport), just_recovered=in_time)
         conclusion = with_kubernetes(as_diagnosed(seen, self.options.dead), kubernetes)
         revisions = [each.revision for each in (proof, self.highest) if each is not None]
-        confirmed = self._confirmed.plan if self._confirmed is not None and (failed or self._later_runs) else plan
+        confirmed = (
+            self._confirmed.plan if self._confirmed is not None and (failed or self._replanner.later_runs) else plan
+        )
         return RecoveryReport(
             run=confirmed.run,
             outcome=outcome,
@@ -540,7 +452,7 @@ class RecoveryRun:
             rest = remaining_work(
                 survey, seen, missing=told.missing, unable=unable, second_cluster=self.second_cluster, failed=failed
             )
-            return paragraphs([*map(later_run_note, self._later_runs), rest])
+            return paragraphs([*map(later_run_note, self._replanner.later_runs), rest])
         if told.verdict is Verdict.HEALTHY:
             return ""
         return formatted("{}. {}", told.diagnosis.why, told.next)

@@ -17,6 +17,7 @@ from unittest import mock
 import fleetrecover.apply.driver
 import fleetrecover.facts
 import fleetrecover.flows._leave_out
+import fleetrecover.flows._replan
 import fleetrecover.flows.new_hosts
 import fleetrecover.flows.observe
 import fleetrecover.flows.recover
@@ -263,10 +264,10 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
     fleetrecover.flows.recover: {**_IN_RECOVER, "losses_of_choice": lambda *_: None},  # a world has no keys
     fleetrecover.flows.recover_run: {
         "take_survey": survey_of,
-        "new_run": Clock.new_run,
         "Driver": Hands,
         "losses_of_choice": lambda *_: None,
     },
+    fleetrecover.flows._replan: {"new_run": Clock.new_run},
     fleetrecover.flows.undo: {**_IN_UNDO, "losses_of_undo": lambda *_: None},
     fleetrecover.flows.new_hosts: {"_latest_attachments": lambda *_: Attachments()},  # a world has no snapshots
     fleetrecover.flows.new_hosts.DefinitionFinder: {"_left_by_a_run": lambda *_: None},  # nor files to read
