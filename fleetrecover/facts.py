@@ -583,6 +583,42 @@ class PeerPort:
     answer: str
 
 
+@dataclass(frozen=True, kw_only=True)
+class Sighting:
+    """What a reachable node, `witness`, got from the address of a member that the workstation cannot log in to.
+
+    `ssh`, `client` and `peer` are answers as in `PeerPort`. If the inventory lacks the member, `host` is empty and its SSH
+    port is not tried.
+    """
+
+    address: str
+    host: str = ""
+    member_id: int = 0
+    ssh_port: int = 0
+    client_port: int = 2379
+    peer_port: int = 2380
+    witness: str = ""
+    ssh: str = "unknown"
+    client: str = "unknown"
+    peer: str = "unknown"
+    is_other_cluster: bool = False  # the etcd there has another cluster ID or another CA
+
+    @property
+    def place(self) -> str:
+        """What was tried, as a key."""
+        return f"{self.host or self.member_id} {self.address} {self.peer_port}"
+
+    @property
+    def etcd_answers(self) -> bool:
+        """Whether one of etcd's ports is open."""
+        return "open" in (self.client, self.peer)
+
+    @property
+    def is_silent(self) -> bool:
+        """Whether every port that was tried is silent."""
+        return self.client == self.peer == "silent" and (self.ssh == "silent" or not self.ssh_port)
+
+
 class SupervisorKind(StrEnum):
     """The kinds of supervisor that can start a container or an etcd automatically."""
 
@@ -910,6 +946,7 @@ class Survey:
     content_hashes: Mapping[str, int | None] = field(default_factory=dict)  # by host, unless those hosts are a quorum
     binaries: Binaries | None = None
     hashes: Hashes | None = field(default=None, kw_only=True, compare=False)  # if the members were compared
+    sightings: tuple[Sighting, ...] = field(default=(), kw_only=True)
 
     @cached_property
     def answers(self) -> dict[Hashable, Any]:

@@ -23,12 +23,12 @@ from typing import IO, Any, TypeVar
 from fleetrecover import limits
 from fleetrecover import steps as s
 from fleetrecover._compat import keep_old_names
+from fleetrecover.apply._dead_hosts import require_dead
 from fleetrecover.apply._lost_hosts import LostHosts
 from fleetrecover.apply.events import Events
 from fleetrecover.apply.seed_source import SeedSource
-from fleetrecover.cluster.declared_dead import SSH_RESPONDED
 from fleetrecover.cluster.instances import named_container, own_name, own_of
-from fleetrecover.commands import actions, codes, evidence, probes, units
+from fleetrecover.commands import actions, codes, probes, units
 from fleetrecover.commands.base import LOST_HOLD, MAY_RUN_STILL, TIMED_OUT, Action, Probe, busy_with
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.paths import RunPaths
@@ -88,7 +88,9 @@ class Driver:
     memory: ReadCache = field(default_factory=ReadCache, kw_only=True)
     undoable: bool = field(default=True, init=False)  # whether an error may offer `undo`
     is_expendable: Callable[[str], bool] | None = field(default=None, init=False)  # as in `LostHosts`
-    dead: tuple[str, ...] = field(default=(), init=False)  # the hosts that must still be silent when an etcd starts
+    dead: tuple[str, ...] = field(
+        default=(), init=False
+    )  # the hosts and members that must still be dead at the first start
 
     # --- stages and steps ---
 
@@ -186,22 +188,13 @@ class Driver:
 
     def do(self, step: s.Step) -> str | None:
         """Run a step with the handler of its class, or of the nearest base class that has one."""
-        if isinstance(step, s.StartOriginal | s.StartRebuilt | s.StartNew):
-            self._require_dead_silent()
+        if self.dead and isinstance(step, s.StartOriginal | s.StartRebuilt | s.StartNew):
+            require_dead(self.survey, self.transport, self.dead)
+            self.dead = ()
         for kind in type(step).__mro__:
             if kind in self.handlers:
                 return self.handlers[kind](self, step)
         raise FleetRecoverError(_("{node}: this step has no handler: {step}", node=step.node, step=step.words))
-
-    def _require_dead_silent(self) -> None:
-        """Look at the dead hosts once more before the first start. They could be serving their own data by now."""
-        hosts = map(self.host, self.dead)
-        for name, answer in look_at(
-            hosts, lambda host: self.transport.batch(host, [evidence.local_addresses().command])
-        ).items():
-            if not isinstance(answer, RemoteError) or answer.kind in SSH_RESPONDED:
-                raise RemoteError(name, _("it was declared dead, but responds now, so no member was started"))
-        self.dead = ()
 
     # --- services for handlers ---
 

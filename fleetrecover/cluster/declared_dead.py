@@ -134,7 +134,7 @@ def _memberships(survey: Survey) -> Iterator[tuple[ClusterMember, ...]]:
 
 
 def ssh_responds(node: NodeFacts) -> bool:
-    """Return whether the host has answered anything, even if no command could be run there."""
+    """Return whether the host is alive, even if no command could be run there. The survey has applied `is_alive`."""
     return node.reachable or (node.problem is not None and node.problem.kind in SSH_RESPONDED)
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import binascii
+import math
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -167,7 +168,7 @@ def _plain(text: str) -> bytes:
 
 
 def ports(
-    targets: Sequence[tuple[str, str, int]], *, seconds: int = limits.PORT, no_route: str = "refused"
+    targets: Sequence[tuple[str, str, int]], *, seconds: float = limits.PORT, no_route: str = "refused"
 ) -> Probe[tuple[PeerPort, ...]]:
     """Test TCP connections from the node to each (name, address, port): open, refused, silent or unknown.
 
@@ -175,15 +176,17 @@ def ports(
     out, after `seconds`. `no_route` is the answer for an address that no machine on its network has.
     """
     timed = f"timeout {seconds}"
+    no_network = "refused" if no_route == "refused" else "unknown"  # the node itself has no route
     lines = [
         "try() {\n"
         "  if command -v bash >/dev/null && command -v timeout >/dev/null; then\n"
         f'    said=$({timed} bash -c \'exec 3<>"/dev/tcp/$0/$1"\' "$1" "$2" 2>&1)\n'
         '    case $?:$said in 0:*) echo "$3 open" ;; 124:*) echo "$3 silent" ;;\n'
-        f'      *refused* | *unreachable*) echo "$3 refused" ;; *"No route"*) echo "$3 {no_route}" ;;\n'
+        f'      *refused*) echo "$3 refused" ;; *"No route"*) echo "$3 {no_route}" ;;\n'
+        f'      *"Host is unreachable"*) echo "$3 {no_route}" ;; *unreachable*) echo "$3 {no_network}" ;;\n'
         '      *) echo "$3 unknown" ;; esac\n'
         "  elif command -v nc >/dev/null; then\n"
-        f'    if nc -z -w {seconds} "$1" "$2" >/dev/null 2>&1; then echo "$3 open"; else echo "$3 unknown"; fi\n'
+        f'    if nc -z -w {math.ceil(seconds)} "$1" "$2" >/dev/null 2>&1; then echo "$3 open"; else echo "$3 unknown"; fi\n'
         '  else echo "$3 unknown"; fi\n'
         "}\n"
     ]

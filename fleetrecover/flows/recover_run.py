@@ -17,6 +17,7 @@ from fleetrecover.cluster.interrupted import close_stale
 from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.members import live_seats, voting
 from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.diagnosis._installers import etcd_only_advice
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.kubernetes import judge_kubernetes
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
@@ -248,7 +249,7 @@ class RecoveryRun:
         driver.undoable = plan.undoable or plan.remedy is Remedy.START  # a start that fails leaves no quorum
         if plan.remedy is Remedy.RESET:
             failed = self._left_out.options(self.options).failed
-            driver.dead = tuple(name for name in plan.left_out if name in plan.dead and name not in failed)
+            driver.dead = tuple(name for name in plan.dead if name not in failed)
         return driver
 
     def _driver(self, survey: Survey) -> Driver:
@@ -454,7 +455,7 @@ class RecoveryRun:
             )
             return paragraphs([*map(later_run_note, self._replanner.later_runs), rest])
         if told.verdict is Verdict.HEALTHY:
-            return ""
+            return etcd_only_advice(survey, seen)
         return formatted("{}. {}", told.diagnosis.why, told.next)
 
     def verify_members(

@@ -9,6 +9,7 @@ from functools import partial
 
 from fleetrecover import limits
 from fleetrecover import steps as s
+from fleetrecover.apply._dead_hosts import DeadMemberResponds
 from fleetrecover.apply.driver import REFUSALS, Driver, stopped
 from fleetrecover.apply.handlers import RESTORE
 from fleetrecover.apply.restore import send_snapshot, trial_boot
@@ -35,6 +36,7 @@ from fleetrecover.errors import (
     Undetermined,
     Unreachable,
 )
+from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Proof, Survey
 from fleetrecover.flows._leave_out import LeftOut, later_run_note, own_errors
 from fleetrecover.flows.observe import RecoverEnvironment, look
@@ -167,7 +169,8 @@ class RestoreRun:
         if held is not None:
             survey, plan = self.after_hold(self.driver_for(survey), held, plan)
         driver = self.driver_for(survey)
-        driver.dead = () if survey.healthy else plan.dead
+        outsiders = (hex_id(each.member_id) for each in survey.sightings if not each.host)
+        driver.dead = () if survey.healthy else (*plan.dead, *outsiders)
         driver.is_expendable = lambda host: self._may_drop(survey, plan, [host])
         self.apply(driver, plan, held)
         self.means.events.note(_("verifying the cluster"))
@@ -244,7 +247,7 @@ class RestoreRun:
                 self._run_stage(driver, plan, planned)
             return
         for failure in failed.values():
-            if isinstance(failure, RemoteError) and failure.host in plan.dead:  # it is back, so no member was started
+            if isinstance(failure, DeadMemberResponds):
                 raise stopped(stage, failure).after(failed, undoable=True)
         if failed and (planned.name != "start" or not self._leave_out(driver.survey, plan, stage, failed)):
             self.failures.update(failed)

@@ -163,6 +163,8 @@ def carry_out(flow: Flow[P, R], means: Environment) -> R:
         if _is_current(flow, surveyed_at) and lock.at_once:
             fresh: Observation[P] | NothingToDo[R] = agreed
         else:
+            if flow.memory is not None:  # a dead host may have come back for the nodes alone
+                flow.memory.outdated = agreed.survey
             fresh = flow.look(agreed)
         if isinstance(fresh, NothingToDo):
             return fresh.result

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from fleetrecover.cluster.members import host_of_url, own_id
@@ -16,11 +16,11 @@ from fleetrecover.runtime import is_rancher
 _THIS_HOST = ("localhost", "127.0.0.1", "::1", "0.0.0.0")
 
 
-def from_node(node: NodeFacts, cluster: str) -> Draft:
+def from_node(node: NodeFacts, cluster: str, *, answering: Collection[str] = ()) -> Draft:
     """Draft from the node's member list, or else its WAL, or else its `--initial-cluster`.
 
-    The node itself is always taken, and hosts that only its flags name become comments. Raises InputError if it shows
-    no member.
+    The node itself is always taken, and hosts that only its flags name become comments, unless their addresses are
+    `answering`. Raises InputError if it shows no member.
     """
     found, origin = _members(node)
     if not found:
@@ -60,6 +60,7 @@ def from_node(node: NodeFacts, cluster: str) -> Draft:
     for container in node.containers:
         if container.config is not None:
             named = _addresses(container.config.initial_cluster.items())
+            draft = _with_answering(draft, [(name, address) for name, address in named if address in answering])
             draft = _with_candidates(draft, node, named, _("--initial-cluster of {name}", name=container.name))
     return draft
 
@@ -119,6 +120,16 @@ def _with_given_host(draft: Draft, node: NodeFacts) -> Draft:
         return replace(draft, candidates=(row,), notes=(*draft.notes, note))
     note = _("{host}: given with --from, but not among those members", host=_named([row]))
     return replace(draft, rows=(*draft.rows, row), notes=(*draft.notes, note))
+
+
+def _with_answering(draft: Draft, named: Sequence[tuple[str, str]]) -> Draft:
+    """Add the former members whose etcd still runs. They may be serving with more data than the queried host."""
+    names, addresses = {row.name for row in draft.rows}, {row.address for row in draft.rows}
+    rows = [HostRow(unique_name(name.removeprefix("etcd-"), names), at) for name, at in named if at not in addresses]
+    if not rows:
+        return draft
+    note = _("{hosts}: not among those members, but this cluster's etcd answers there", hosts=_named(rows))
+    return replace(draft, rows=(*draft.rows, *rows), notes=(*draft.notes, note))
 
 
 def _with_candidates(draft: Draft, node: NodeFacts, named: Sequence[tuple[str, str]], origin: str) -> Draft:

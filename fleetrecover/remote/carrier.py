@@ -10,6 +10,7 @@ from contextlib import closing
 from dataclasses import replace
 from typing import IO, Any, TypeVar
 
+from fleetrecover import bounds
 from fleetrecover.commands.login_shell import LoginShell
 from fleetrecover.errors import FleetRecoverError, SudoFailed
 from fleetrecover.language import _
@@ -157,7 +158,7 @@ class Carrier(ABC):
                 if not accepts and not isinstance(sock, sockets.ProxySocket) and is_alive(target, Reach.PORT):
                     return False
                 sock.settimeout(target.connect_timeout)
-                return not sock.recv(1)
+                return not (_greets(sock) if target.is_tunnelled else sock.recv(1))
         except ConnectionRefusedError:
             return False
         except OSError:
@@ -195,6 +196,16 @@ class Carrier(ABC):
     @abstractmethod
     def _transfer(self, host: Host, command: Command, shell: LoginShell, *, bulk: bool, **streams: Any) -> Result:
         """Run one command with its streams; `bulk`: they may be large."""
+
+
+def _greets(sock: Any) -> bool:
+    """Return whether an SSH server greets. Whatever else comes through a tunnel may be the tunnel's own error."""
+    heard = b""
+    while len(heard) < bounds.NOISE and (data := sock.recv(4096)):
+        heard += data
+        if b"\nSSH-" in b"\n" + heard:
+            return True
+    return False
 
 
 def _relay_failure(source: Host, outcome: Result | BaseException) -> BaseException:

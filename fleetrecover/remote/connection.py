@@ -622,10 +622,12 @@ class _Link:
 
     def _explain(self, error: Exception, login: Login, proxy_output: str, elapsed: float) -> RemoteError:
         has_spoken = self._server is not None and self._server.sock.has_spoken
-        if has_spoken:
-            reached(self.target.label, Reach.SERVER)
+        if self._server is not None and has_spoken:
+            # A ProxyCommand or a tunnel may print its own errors where the server's greeting would be.
+            is_own = bool(self._server.remote_version) or not self.target.is_tunnelled
+            reached(self.target.label, Reach.SERVER, is_certain=is_own)
         elif isinstance(error, ConnectionRefusedError):
-            reached(self.target.label, Reach.PORT)
+            reached(self.target.label, Reach.PORT, is_certain=True)
         if self._server is not None and (barred := failures._turned_away(self.target, self._server.sock.greeting)):
             return barred
         late = elapsed >= (self.target.login_timeout if has_spoken else self._timeout) - limits.GLANCE

@@ -469,7 +469,8 @@ class _Master:
                 raise failures.with_banner(error, dialogue.banner()) from error
             finally:
                 log = _end_of(stderr_file)
-                reached(self.target.label, openssh_errors.reach_of(log))
+                is_own = _is_own_answer(self.target, log)
+                reached(self.target.label, openssh_errors.reach_of(log), is_certain=is_own)
                 logging.getLogger(f"{WIRE_LOG}.{self.target.label}").debug("%s", openssh_errors.without_commands(log))
 
     def _await(
@@ -563,6 +564,15 @@ class _Master:
                     os.killpg(process.pid, 9)
                 process.wait()
         self._socket.unlink(missing_ok=True)
+
+
+def _is_own_answer(target: Target, log: str) -> bool:
+    """Return whether ssh's log shows an answer of the host itself. A proxy or jump host on the way has errors of its own."""
+    if "Remote protocol version" in log:
+        return True
+    if target.is_tunnelled:
+        return False
+    return "banner line" in log or (target.gateway is None and "Connection refused" in log)
 
 
 def _end_of(log: IO[bytes]) -> str:

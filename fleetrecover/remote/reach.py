@@ -23,7 +23,7 @@ class NotReady(Unreachable):
 
 
 class _NoGreeting(NotReady):
-    """Its port accepted or refused the connection, and sent nothing. A proxy on the way may have done that for a dead host.
+    """Something accepted the connection, but no SSH server greeted. A proxy on the way may do that for a dead host.
 
     A survey asks another node, and records the host as unreachable or not ready.
     """
@@ -52,6 +52,7 @@ class _Attempt:
     target: Target
     report: Report
     reach: Reach | None = None  # None while an existing connection is used
+    is_certain: bool = False  # the host itself has answered, and not a proxy on the way
 
 
 _CURRENT: ContextVar[_Attempt | None] = ContextVar("attempt", default=None)
@@ -66,7 +67,7 @@ def attempt(target: Target, report: Report) -> Iterator[None]:
         yield
     except Unreachable as error:
         if current.reach is not None and is_alive(target, current.reach):
-            kind = _NoGreeting if current.reach is Reach.PORT else NotReady
+            kind = NotReady if current.is_certain else _NoGreeting
             raise kind(error.host, error.reason, hint=error.hint) from error
         raise
     finally:
@@ -75,12 +76,16 @@ def attempt(target: Target, report: Report) -> Iterator[None]:
             report(target.label, "", 0.0)
 
 
-def reached(label: str, reach: Reach) -> None:
-    """Note the stage of this thread's connection to a server. That of a jump host says nothing about the host."""
+def reached(label: str, reach: Reach, *, is_certain: bool | None = None) -> None:
+    """Note the stage of this thread's connection to a server. That of a jump host says nothing about the host.
+
+    `is_certain` says whether the answer is the host's own. By default that holds once data has come back.
+    """
     current = _CURRENT.get()
     if current is None or current.target.label != label:
         return
     current.reach = reach
+    current.is_certain = reach >= Reach.SERVER if is_certain is None else is_certain
     target = current.target
     if reach is Reach.SHELL:
         current.report(label, "", 0.0)

@@ -1,68 +1,94 @@
-"""Ask a reachable node about the hosts that did not greet us as SSH.
-
-The workstation's own view can be wrong both ways. A tunnel accepts a connection for a host that is gone, and a firewall can
-hide a host whose etcd still serves.
-"""
+"""Ask the reachable nodes about the members that the workstation cannot log in to. `cluster._liveness` judges the answers."""
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Sequence
+import threading
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import Future
 from dataclasses import replace
 from ipaddress import ip_address
 
 from fleetrecover import limits
-from fleetrecover.commands.evidence import ports
-from fleetrecover.errors import RemoteError, Unreachable
-from fleetrecover.facts import NodeFacts, Problem, Survey
+from fleetrecover.cluster._liveness import NO_GREETING, contact_of, is_alive, sighting_of
+from fleetrecover.cluster.instances import files_on_host, own_of
+from fleetrecover.cluster.members import PEER_PORT, addresses_of, host_of_url, locate_members, port_of_url
+from fleetrecover.commands._peer_port import is_other_cluster
+from fleetrecover.commands.evidence import CertificateFiles, ports
+from fleetrecover.errors import FormatError, RemoteError, Unreachable
+from fleetrecover.etcd.membership import Member
+from fleetrecover.facts import NodeFacts, Problem, Sighting, Survey
+from fleetrecover.inventory.draft import gateway_of
 from fleetrecover.language import _
-from fleetrecover.model import Host, Transport
-from fleetrecover.remote.reach import NotReady, _NoGreeting
+from fleetrecover.model import Fleet, Host, Transport
+from fleetrecover.remote import look_at
+from fleetrecover.remote.reach import NotReady
 from fleetrecover.survey.reader import NodeReader, ReadCache
 
 _SSH_PORT = 22
-_ETCD_PORTS = (2379, 2380)
-
-Answers = dict[str, dict[int, str]]
-"""By host and port: open, refused, silent or unknown."""
+_CLIENT_PORT = 2379
 
 
-def ask_a_node(survey: Survey, transport: Transport, memory: ReadCache, *, only_doubtful: bool) -> Answers:
-    """Return what a reachable node gets from the ports of the hosts that have not greeted us, or not yet.
+# --- whom to ask about ---
 
-    A host that was silent from there is not asked about again. With `only_doubtful`, neither is one that is silent from here.
+
+def unseen_members(survey: Survey, *, only_doubtful: bool) -> list[Sighting]:
+    """Return the hosts that have not greeted us, or not yet, and the voters that are on no host.
+
+    With `only_doubtful`, return only the hosts for which something accepted the connection.
     """
-    kinds = (_NoGreeting.kind,) if only_doubtful else (_NoGreeting.kind, Unreachable.kind, None)
-    unseen = [node.host for node in survey.nodes if not node.reachable and _kind(node) in kinds]
-    answers = {host.name: memory.silent[host.name] for host in unseen if host.name in memory.silent}
-    targets = [each for host in unseen if host.name not in answers for each in _targets(survey, host)]
-    witness = next((node for node in survey.nodes if node.reachable), None)
-    if witness is None or not targets:
-        return answers
-    try:
-        found = NodeReader(witness.host, transport).read(
-            ports(targets, seconds=limits.LEAST_SILENCE, no_route="silent")
-        )
-    except RemoteError:
-        return answers  # what was not seen changes nothing
-    for port in found:
-        answers.setdefault(port.name, {})[port.port] = port.answer
-    memory.silent |= {name: each for name, each in answers.items() if _is_silent(each)}
-    return answers
+    kinds = (NO_GREETING,) if only_doubtful else (NO_GREETING, Unreachable.kind, None)
+    hosts = [node.name for node in survey.nodes if not node.reachable and _kind(node) in kinds]
+    return [*of_hosts(survey, hosts), *(() if only_doubtful else _outsiders(survey))]
 
 
 def _kind(node: NodeFacts) -> str | None:
     return node.problem.kind if node.problem is not None else None
 
 
-def _targets(survey: Survey, host: Host) -> Sequence[tuple[str, str, int]]:
-    """Return the ports to try, or none if the address would lead a node to another machine than the workstation means."""
-    address = host.etcd_address or host.address
-    uses = Counter(each.etcd_address or each.address for each in survey.fleet.hosts)
-    if uses[address] > 1 or _is_loopback(address):
-        return ()
-    ssh_port = (host.port or survey.fleet.ssh.port or _SSH_PORT) if address == host.address else _SSH_PORT
-    return [(host.name, address, port) for port in (ssh_port, *_ETCD_PORTS)]
+def of_hosts(survey: Survey, names: Sequence[str]) -> Iterator[Sighting]:
+    """Yield where to look for these hosts. An address that would lead a node to another machine is left out."""
+    members = {host: member for member, host in _voters(survey)}
+    for host in map(survey.fleet.host, names):
+        others = {address for node in survey.nodes if node.name != host.name for address in addresses_of(node)}
+        by_peer_url = [_of_member(members[host.name])] if host.name in members else []
+        places = (*by_peer_url, Sighting(address=host.etcd_address or host.address))
+        place = next((each for each in places if each.address not in others and not _is_loopback(each.address)), None)
+        if place is None:
+            continue
+        ssh_port = (host.port or survey.fleet.ssh.port) if place.address == host.address else None
+        yield replace(place, host=host.name, ssh_port=ssh_port or _SSH_PORT)
+
+
+def _outsiders(survey: Survey) -> Iterator[Sighting]:
+    """Yield where to look for the voters that have no host. A host that has a voter's address speaks for itself."""
+    listed = {address for node in survey.nodes for address in addresses_of(node)}
+    places = dict.fromkeys(_of_member(member) for member, host in _voters(survey) if host is None)
+    return (each for each in places if each.address not in listed and not _is_loopback(each.address))
+
+
+def _voters(survey: Survey) -> Iterator[tuple[Member, str | None]]:
+    """Yield the voters with their hosts: those of the members that serve, or else those of every readable WAL."""
+    lists = [
+        tuple(Member(m.id, m.name, m.peer_urls, m.client_urls, m.is_learner) for m in node.members or ())
+        for node in survey.healthy
+    ]
+    if not survey.healthy:
+        logs = sorted((node.log for node in survey.nodes if node.log is not None), key=lambda log: log.last)
+        lists = [each.members for log in logs for each in (log.configuration, log.configuration_at_end)]
+    for members in lists:
+        hosts = {each.id: each.host for each in locate_members(survey, members, frozenset())}
+        for member in members:
+            if not member.learner and member.peer_urls and host_of_url(member.peer_urls[0]):
+                yield member, hosts[member.id]
+
+
+def _of_member(member: Member) -> Sighting:
+    return Sighting(
+        address=host_of_url(member.peer_urls[0]),
+        member_id=member.id,
+        peer_port=port_of_url(member.peer_urls[0]) or PEER_PORT,
+        client_port=port_of_url(member.client_urls[0]) if member.client_urls else _CLIENT_PORT,
+    )
 
 
 def _is_loopback(address: str) -> bool:
@@ -72,25 +98,137 @@ def _is_loopback(address: str) -> bool:
         return address.lower() == "localhost"
 
 
-def _is_silent(answers: dict[int, str]) -> bool:
-    return len(answers) > len(_ETCD_PORTS) and set(answers.values()) == {"silent"}
+# --- asking ---
 
 
-def with_second_opinion(survey: Survey, answers: Answers) -> Survey:
+def ask_nodes(
+    survey: Survey, transport: Transport, places: Sequence[Sighting], seconds: float = limits.LEAST_SILENCE
+) -> list[Sighting]:
+    """Return the clearest answer that a reachable node gets from each place. One that no node could try is left out."""
+    if not places:
+        return []
+
+    def ask(host: Host) -> list[Sighting]:
+        reader, witness = NodeReader(host, transport), survey.node(host.name)
+        return [_identified(survey, reader, witness, each) for each in _try_ports(reader, places, seconds)]
+
+    answers = look_at([node.host for node in survey.nodes if node.reachable], ask)
+    found = [each for answer in answers.values() if not isinstance(answer, RemoteError) for each in answer]
+    by_place = ([each for each in found if each.place == wanted.place] for wanted in places)
+    return [max(several, key=_clarity) for several in by_place if several]
+
+
+def _clarity(sighting: Sighting) -> tuple[int, int, int]:
+    answers = (sighting.ssh, sighting.client, sighting.peer)
+    return answers.count("open"), answers.count("refused"), answers.count("silent")
+
+
+def _try_ports(reader: NodeReader, places: Sequence[Sighting], seconds: float) -> Iterator[Sighting]:
+    targets = [
+        (each.host, each.address, port)
+        for each in places
+        for port in (each.ssh_port, each.client_port, each.peer_port)
+        if port
+    ]
+    found = reader.read(ports(targets, seconds=seconds, no_route="silent"))
+    answers = {(each.address, each.port): each.answer for each in found}
+    for each in places:
+        ssh, client, peer = (
+            answers.get((each.address, port), "unknown") for port in (each.ssh_port, each.client_port, each.peer_port)
+        )
+        if {ssh, client, peer} != {"unknown"}:
+            yield replace(each, witness=reader.host.name, ssh=ssh, client=client, peer=peer)
+
+
+def _identified(survey: Survey, reader: NodeReader, witness: NodeFacts, sighting: Sighting) -> Sighting:
+    """Add whether the etcd that answers belongs to another cluster than any that the hosts have data of."""
+    ours = {each.cluster_id for node in survey.nodes for each in (node.log, node.status) if each is not None}
+    own = own_of(survey.fleet, witness)
+    if sighting.peer != "open" or not ours or own is None or own.config is None:
+        return sighting
+    config, files = own.config, CertificateFiles("", "", "")
+    if config.peer_cert_file:
+        named = (config.peer_cert_file, config.peer_key_file, config.peer_ca_file)
+        files = files_on_host(survey.fleet, witness.host, own, *named)
+    try:
+        is_other = reader.read(is_other_cluster(sighting.address, sighting.peer_port, files, ours))
+    except (FormatError, RemoteError):
+        return sighting  # nothing shows that it is another cluster's
+    return replace(sighting, is_other_cluster=is_other)
+
+
+def ask_once(survey: Survey, transport: Transport, memory: ReadCache, *, only_doubtful: bool) -> list[Sighting]:
+    """Ask about the `unseen_members`. A command waits for a silent address only once: see `ask_again`."""
+    places = unseen_members(survey, only_doubtful=only_doubtful)
+    known = [memory.silent[each.place] for each in places if each.place in memory.silent]
+    found = ask_nodes(survey, transport, [each for each in places if each.place not in memory.silent])
+    memory.silent |= {each.place: each for each in found if each.is_silent}
+    return [*known, *found]
+
+
+def ask_again(survey: Survey, transport: Transport, earlier: Sequence[Sighting]) -> Callable[[], list[Sighting]]:
+    """Begin to try these addresses once more, beside other work. The result gives those that answer now.
+
+    A host that is up answers within a round trip, so the wait is as short as the workstation's own for a silent host.
+    """
+    result: Future[list[Sighting]] = Future()
+
+    def ask() -> None:
+        try:
+            found = ask_nodes(survey, transport, earlier, limits.SILENT_RECHECK)
+            result.set_result([each for each in found if {each.ssh, each.client, each.peer} & {"open", "refused"}])
+        except BaseException as error:
+            result.set_exception(error)
+
+    if not earlier:
+        return list
+    threading.Thread(target=ask, name="second opinion", daemon=True).start()
+    return result.result
+
+
+# --- the verdict ---
+
+
+def with_second_opinion(survey: Survey, sightings: Sequence[Sighting]) -> Survey:
     """Return the survey in which each host that has not greeted us is either unreachable, or alive and not ready."""
-    return replace(survey, nodes=tuple(_judged(node, answers.get(node.name, {})) for node in survey.nodes))
+    unseen = {node.name for node in survey.nodes if not node.accessible}
+    survey = replace(survey, sightings=tuple(each for each in sightings if not each.host or each.host in unseen))
+    return replace(survey, nodes=tuple(_judged(survey, node) for node in survey.nodes))
 
 
-def _judged(node: NodeFacts, answers: dict[int, str]) -> NodeFacts:
-    problem = node.problem
-    if problem is None or problem.kind not in (_NoGreeting.kind, Unreachable.kind):
+def _judged(survey: Survey, node: NodeFacts) -> NodeFacts:
+    problem, sighting = node.problem, sighting_of(survey, node.name)
+    if problem is None or problem.kind not in (NO_GREETING, Unreachable.kind):
         return node
-    if any(answers.get(port) == "open" for port in _ETCD_PORTS):
-        message = _("{problem}, but its etcd answers the other nodes", problem=problem.message)
-        return replace(node, problem=Problem(NotReady.kind, message, problem.hint))
-    if problem.kind == Unreachable.kind:
-        return node
-    if _is_silent(answers):
+    if is_alive(contact_of(problem.kind), sighting):
+        return replace(node, problem=_alive(survey.fleet, problem, sighting))
+    if problem.kind == NO_GREETING:
         message = _("{problem}, and its address is silent for the other nodes", problem=problem.message)
         return replace(node, problem=Problem(Unreachable.kind, message))
-    return replace(node, problem=replace(problem, kind=NotReady.kind))
+    return node
+
+
+def _alive(fleet: Fleet, problem: Problem, sighting: Sighting | None) -> Problem:
+    """Return the problem of a host that is alive, with the evidence and the way to reach it."""
+    message, hint = problem.message, problem.hint
+    if sighting is None:
+        return Problem(NotReady.kind, message, hint)
+    if sighting.etcd_answers:
+        message = _("{problem}, but its etcd answers the other nodes", problem=message)
+    elif sighting.ssh == "open":
+        message = _("{problem}, but its SSH port answers {node}", problem=message, node=sighting.witness)
+    elif sighting.peer == "refused":
+        message = _("{problem}, but its address answers {node}", problem=message, node=sighting.witness)
+    if sighting.ssh == "open":
+        hint = _(
+            "to log in through {node}, set {setting} for each such host in hosts.toml, then run the same command again",
+            node=sighting.witness,
+            setting=f'gateway = "{as_gateway(fleet, fleet.host(sighting.witness))}"',
+        )
+    return Problem(NotReady.kind, message, hint)
+
+
+def as_gateway(fleet: Fleet, host: Host) -> str:
+    """Return the value of `gateway` that leads through a host."""
+    hop = gateway_of(host.address, host.user or fleet.ssh.user, host.port or fleet.ssh.port)
+    return ",".join(filter(None, [host.gateway or fleet.ssh.gateway, hop]))

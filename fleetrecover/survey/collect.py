@@ -35,7 +35,7 @@ from fleetrecover.model import Fleet, Host, ReportingTransport, Transport
 from fleetrecover.remote import look_at
 from fleetrecover.remote.fanout import Lookout
 from fleetrecover.runtime import across_hosts, wanted_name
-from fleetrecover.survey._second_opinion import ask_a_node, with_second_opinion
+from fleetrecover.survey._second_opinion import ask_again, ask_once, with_second_opinion
 from fleetrecover.survey.addresses import with_etcd_addresses
 from fleetrecover.survey.binaries import read_binaries
 from fleetrecover.survey.causes import likely_probes, with_causes
@@ -116,18 +116,23 @@ def _take(
     def read_settled() -> Survey:
         return _after_election(read, transport, sleep, clock) if logs else read()
 
+    outdated, memory.outdated = memory.outdated, None
+    answering = ask_again(outdated, transport, list(memory.silent.values())) if outdated is not None else list
     survey = read_settled()
-    answers = ask_a_node(survey, transport, memory, only_doubtful=not logs)  # while the late hosts are waited for
+    for each in answering():
+        del memory.silent[each.place]
+    sightings = ask_once(survey, transport, memory, only_doubtful=not logs)  # while the late hosts are waited for
     late = {name: _row(fleet.host(name), found, None) for name, found in lookout.await_late().items()}
     # A member that still named a lost leader has had the time to notice.
     if any(node.reachable for node in late.values()) or (late and followers(survey)):
         survey = read_settled()
+        sightings = ask_once(survey, transport, memory, only_doubtful=not logs)
     else:
         nodes = (replace(node, problem=late[node.name].problem) if node.name in late else node for node in survey.nodes)
         survey = replace(survey, nodes=tuple(nodes))
     if late and not logs:
-        answers |= ask_a_node(survey, transport, memory, only_doubtful=True)
-    return with_second_opinion(survey, answers)
+        sightings = ask_once(survey, transport, memory, only_doubtful=True)
+    return with_second_opinion(survey, sightings)
 
 
 def _after_election(

@@ -16,7 +16,7 @@ from fleetrecover.errors import FormatError, MissingProgram, OddAnswer
 from fleetrecover.etcd import bbolt
 from fleetrecover.etcd.salvage import Salvaged
 from fleetrecover.etcd.wal import Bookmark
-from fleetrecover.facts import UNREAD, NodeFacts, Problem, Survey
+from fleetrecover.facts import UNREAD, NodeFacts, Problem, Sighting, Survey
 from fleetrecover.language import _, ngettext
 from fleetrecover.model import WAIT_LONGER, Command, Host, Result, Transport
 from fleetrecover.remote import LOOK_POLICY, Policy
@@ -150,7 +150,8 @@ class ReadCache:
     checked: dict[Hashable, str] = field(default_factory=dict, kw_only=True)  # results of full database checks
     paired: dict[Hashable, tuple[Salvaged | None, tuple[str, ...]]] = field(default_factory=dict, kw_only=True)
     awaited: dict[str, Policy] = field(default_factory=dict, kw_only=True)  # hosts that a survey waits for if lost
-    silent: dict[str, dict[int, str]] = field(default_factory=dict, kw_only=True)  # ports that a node found silent
+    silent: dict[str, Sighting] = field(default_factory=dict, kw_only=True)  # what the nodes found silent, by place
+    outdated: Survey | None = field(default=None, kw_only=True)  # the next survey tries its silent addresses again
     on_instances: Callable[[NodeFacts], None] | None = field(default=None, kw_only=True)  # before its data is read
     _marks: dict[str, Bookmark] = field(default_factory=dict, kw_only=True)
     _by_the_way: dict[str, dict[Command, Result]] = field(default_factory=dict)

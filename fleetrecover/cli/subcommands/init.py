@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from fleetrecover.cli._written import WrittenInventory
 from fleetrecover.cli.context import connected, print_json, say, say_wait, settings
 from fleetrecover.errors import InputError, Undetermined, without_host
 from fleetrecover.language import _, counted, formatted, joined
@@ -128,10 +129,10 @@ def _is_file(origin: str) -> bool:
 
 
 @contextmanager
-def _inventory_from(origin: str, key: Path | None) -> Iterator[ReadCache | None]:
+def _inventory_from(origin: str, key: Path | None) -> Iterator[WrittenInventory | None]:
     """Make the inventory for `recover --from` that of the block: one that lists the host, or else a new one.
 
-    The block goes on over the connections that were opened for it. Yields the cache for its first survey, if there is one.
+    The block goes on over the connections that were opened for it. Yields the inventory if it was written from a host.
     Raises InputError rather than overwrite a file.
     """
     from fleetrecover.inventory.loader import DEFAULT, ENVIRONMENT, places
@@ -141,7 +142,7 @@ def _inventory_from(origin: str, key: Path | None) -> Iterator[ReadCache | None]
     named = settings.inventory or os.environ.get(ENVIRONMENT)
     output = Path(os.path.expanduser(named or DEFAULT))  # noqa: PTH111  # raises nothing for a home of nobody
     existing = next((path for path in ([output] if named else places()) if os.path.lexists(path)), None)
-    memory = None
+    written = None
     with handing_over() as handover:
         if existing is not None and _lists(existing, origin, login):
             say(_("Using {inventory}, which lists {origin}.", inventory=existing, origin=origin))
@@ -157,15 +158,15 @@ def _inventory_from(origin: str, key: Path | None) -> Iterator[ReadCache | None]
                 ),
             )
         else:
-            memory = _write_for_recovery(origin, login, output, handover.connect_early)
+            written = _write_for_recovery(origin, login, output, handover.connect_early)
         handover.collects = False
-        yield memory
+        yield written
 
 
 def _write_for_recovery(
     origin: str, login: _Login, output: Path, connect_early: Callable[[Host], None]
-) -> ReadCache | None:
-    """Write the inventory, and return the cache for the recovery's survey.
+) -> WrittenInventory | None:
+    """Write the inventory, and return it with the cache for the recovery's survey.
 
     The wait for dead hosts is the longest part of that survey, so it begins while the given host's WAL is still read.
     """
@@ -184,7 +185,7 @@ def _write_for_recovery(
     _tell(draft, f" → {output}")
     given = None if _is_file(origin) else _host_of(_without_scheme(origin)).address
     name = next((row.name for row in draft.rows if row.address == given), None)
-    return None if name is None else memory._with_bookmark_only(_GIVEN, name)
+    return None if name is None else WrittenInventory(output, draft, name, memory._with_bookmark_only(_GIVEN, name))
 
 
 def _lists(inventory: Path, origin: str, login: _Login) -> bool:
@@ -342,6 +343,8 @@ def _ask(origin: str, cluster: str | None, login: _Login, memory: ReadCache | No
                 _found_nothing(survey, search.places) if search.places else error.message, hint=hint
             ) from error
         draft = of_snapshot
+    if answering := _answering_candidates(draft, survey):
+        draft = from_node(node, draft.cluster, answering=answering)
     if of_snapshot is not None:
         draft = replace(draft, etcd=of_snapshot.etcd, snapshot=of_snapshot.snapshot)
     if search.unmanaged:
@@ -364,6 +367,26 @@ def _ask(origin: str, cluster: str | None, login: _Login, memory: ReadCache | No
         login = replace(login, sudo=True)
         draft = replace(draft, notes=(*draft.notes, _("the account needs sudo there, so sudo = true is set")))
     return _with_runtime(replace(draft, ssh={**draft.ssh, **login.table}), survey)
+
+
+def _answering_candidates(draft: Draft, survey: Survey) -> set[str]:
+    """Return the comments' addresses at which this cluster's etcd answers. The node may be the small side of a split."""
+    from fleetrecover import limits
+    from fleetrecover.cluster._liveness import Contact, is_alive
+    from fleetrecover.cluster.members import PEER_PORT, peer_addresses
+    from fleetrecover.facts import Sighting
+    from fleetrecover.survey._second_opinion import ask_nodes
+
+    [node] = survey.nodes
+    __, port = peer_addresses([node]).get(node.name, ("", PEER_PORT))
+    rows = [row for row in draft.candidates if row.address != node.host.address]
+    if node.log is None or not rows:
+        return set()
+    with connected(survey.fleet, [_GIVEN]) as transport:
+        found = ask_nodes(
+            survey, transport, [Sighting(address=row.address, peer_port=port) for row in rows], limits.PORT
+        )
+    return {each.address for each in found if is_alive(Contact.NOT_LISTED, each)}
 
 
 def _snapshot_draft(survey: Survey, transport: Transport) -> Draft | None:

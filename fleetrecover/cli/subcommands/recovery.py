@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from fleetrecover.cli._written import WrittenInventory, open_fleet_with_cache
 from fleetrecover.cli.context import _answer_to, ask, environment, open_fleet, print_json, say, settings
 from fleetrecover.cli.params import (
     AcceptDamage,
@@ -41,7 +42,6 @@ if TYPE_CHECKING:
     from fleetrecover.model import Transport
     from fleetrecover.planning.plan import Plan
     from fleetrecover.records.saved_plan import SavedPlan
-    from fleetrecover.survey.reader import ReadCache
 
 app = typer.Typer()
 
@@ -206,7 +206,10 @@ def plan(
 
 
 def _plan(
-    options: RecoverOptions, origin: Path | None = None, output: Path | None = None, memory: ReadCache | None = None
+    options: RecoverOptions,
+    origin: Path | None = None,
+    output: Path | None = None,
+    written: WrittenInventory | None = None,
 ) -> None:
     from fleetrecover.flows._locks import with_leased_keys
     from fleetrecover.flows.losses import losses_of_choice
@@ -217,7 +220,7 @@ def _plan(
 
         found, diagnosis, made = plan_file(origin, options)
     else:
-        with open_fleet() as (fleet, transport), _repeating("plan", options.survivor):
+        with open_fleet_with_cache(written) as (fleet, transport, memory), _repeating("plan", options.survivor):
             found, diagnosis, made = look(environment(fleet, transport, None, memory=memory), options)
             if made is not None and not made.resumed:
                 made = replace(
@@ -330,11 +333,11 @@ def recover(
         image=image,
         bump_revision=bump_revision,
     )
-    with nullcontext() if origin is None else _inventory_from(origin, key) as memory:
+    with nullcontext() if origin is None else _inventory_from(origin, key) as written:
         if dry_run:
-            _plan(options, memory=memory)
+            _plan(options, written=written)
         else:
-            _recover(options, agreed, yes, memory)
+            _recover(options, agreed, yes, written)
 
 
 def _saved_plan(path: Path) -> SavedPlan:
@@ -344,14 +347,15 @@ def _saved_plan(path: Path) -> SavedPlan:
 
 
 def _recover(
-    options: RecoverOptions, agreed: SavedPlan | None, yes: str | None, memory: ReadCache | None = None
+    options: RecoverOptions, agreed: SavedPlan | None, yes: str | None, written: WrittenInventory | None = None
 ) -> None:
-    with open_fleet() as (fleet, transport):
+    with open_fleet_with_cache(written) as (fleet, transport, surveyed):
         from fleetrecover.survey.collect import begin_survey
         from fleetrecover.survey.reader import ReadCache
 
-        memory = memory or ReadCache()
-        begin_survey(fleet, transport, memory)
+        memory = surveyed or ReadCache()
+        if surveyed is None:
+            begin_survey(fleet, transport, memory)
         # These imports run while the nodes respond.
         from fleetrecover.flows.recover import recover as run
         from fleetrecover.records.documents import report_document

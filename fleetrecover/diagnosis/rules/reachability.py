@@ -11,11 +11,13 @@ import shlex
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
+from fleetrecover.cluster._liveness import living_outsiders, sighting_of
 from fleetrecover.cluster.declared_dead import dead_argument_for, dead_but_responding, resolved, ssh_responds
 from fleetrecover.cluster.histories import is_given_up
 from fleetrecover.cluster.leaders import leading
 from fleetrecover.cluster.members import ClusterMember, locate_members, voting
 from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.diagnosis._outsiders import describe_outsiders, inventory_advice, outsiders
 from fleetrecover.diagnosis.advice import by_etcdctl, engine_advice, to_stop
 from fleetrecover.diagnosis.data_advice import backup_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
@@ -50,6 +52,9 @@ def unaccounted_finding(
     `so` replaces the first sentence. `command` is the subcommand to repeat with `--dead`, and `dead` are declared already.
     """
     by_label = _by_label(survey, known)
+    missing = [each for each in map(by_label.get, labels) if isinstance(each, ClusterMember)]
+    if alive := [member for member in missing if member.id in living_outsiders(survey)]:
+        return UNACCOUNTED.on(None, problem=describe_outsiders(survey, alive), advice=inventory_advice(survey, alive))
     hosts, without_host = [], []
     for label in labels:
         host = _host(survey, label, by_label.get(label))
@@ -193,6 +198,8 @@ def unreachable_member_finding(survey: Survey, seat: ClusterMember, dead: frozen
         if seat.id in leading(survey)
         else _("; or, if gone for good and powered off, remove with `{removes}`", removes=removes)
     )
+    if seat.host is None and seat.id in living_outsiders(survey):
+        return MEMBER_WITHOUT_HOST.on(None, member=seat.called, advice=inventory_advice(survey, [seat]))
     if seat.host is None:
         hidden = [node for node in survey.nodes if not node.accessible and node.name not in dead]
         advice = _("add its host to the inventory{gone}", gone=gone)
@@ -435,7 +442,7 @@ def _restore_access(survey: Survey, node: NodeFacts) -> str:
 
 def _or_replaced(survey: Survey, nodes: Sequence[NodeFacts], advice: str) -> str:
     """Add the way on for hosts that may be gone, and cannot be declared dead because their addresses answer."""
-    hosts = [node.name for node in nodes if node.problem is not None and node.problem.kind in _MAY_BE_A_STRANGER]
+    hosts = [node.name for node in nodes if _may_be_a_stranger(survey, node)]
     if not hosts or not any(node.reachable for node in survey.nodes):
         return advice
     return _(
@@ -444,6 +451,14 @@ def _or_replaced(survey: Survey, nodes: Sequence[NodeFacts], advice: str) -> str
         advice=advice,
         hosts=", ".join(hosts),
     )
+
+
+def _may_be_a_stranger(survey: Survey, node: NodeFacts) -> bool:
+    """A host whose etcd answers as one of this cluster would be alive without its inventory entry too."""
+    sighting = sighting_of(survey, node.name)
+    if sighting is not None and sighting.etcd_answers and not sighting.is_other_cluster:
+        return False
+    return node.problem is not None and node.problem.kind in _MAY_BE_A_STRANGER
 
 
 STATUS_UNKNOWN = FindingType(
@@ -504,7 +519,8 @@ def validate_options(survey: Survey, wish: RecoverOptions, known: Sequence[Clust
 
 
 def refuse_living_dead(survey: Survey, wish: RecoverOptions) -> None:
-    """Raise Refused if a host that was declared dead responds, and say how far its WAL is ahead."""
+    """Raise Refused if a host or member that was declared dead is alive, and say how far a host's WAL is ahead."""
+    _refuse_living_outsiders(survey, wish)
     alive = dead_but_responding(survey, wish)
     if not alive or wish.survivor in resolved(survey, wish).dead:
         return  # `check_wish` refuses a survivor that is also declared dead
@@ -520,6 +536,17 @@ def refuse_living_dead(survey: Survey, wish: RecoverOptions) -> None:
             alive=joined(_(" and "), (_dead_advice(survey, node) for node in alive)),
         ),
     )
+
+
+def _refuse_living_outsiders(survey: Survey, options: RecoverOptions) -> None:
+    living = living_outsiders(survey)
+    dead = resolved(survey, options).dead if living else frozenset()
+    members = [member for member in outsiders(survey) if member.id in living and member.among(dead)]
+    if members:
+        raise Refused.unchanged(
+            _("{details}; --dead is for hosts that are powered off", details=describe_outsiders(survey, members)),
+            hint=inventory_advice(survey, members),
+        )
 
 
 def _signs_of_life(survey: Survey, node: NodeFacts, options: RecoverOptions) -> str:
