@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from fleetrecover import steps as s
 from fleetrecover.apply import bump, distributions, membership, reseed, restore, start, undo
+from fleetrecover.apply._hung import restart_hung
 from fleetrecover.apply.actions import check_files, ensure_image, install_certificates, run_actions
 from fleetrecover.apply.driver import Handlers
 from fleetrecover.apply.reset import raise_commit, reset_in_isolation
+from fleetrecover.steps._hung import RestartHung
 
 RECOVER: Handlers = {
     s.ActionStep: run_actions,
@@ -16,6 +18,7 @@ RECOVER: Handlers = {
     s.StartOriginal: start.start_original,
     s.StartRebuilt: start.start_rebuilt,
     s.StartNew: start.start_new,
+    RestartHung: restart_hung,
     s.Reopen: start.reopen,
     s.AwaitQuorum: start.await_quorum,
     s.AwaitApiServer: start.await_api_server,

@@ -35,6 +35,8 @@ def stop_grace(node: NodeFacts, instance: Container, *, keeps_serving: bool) -> 
 
 def _may_break_if_killed(node: NodeFacts) -> bool:
     """etcd 3.5.0 to 3.5.5 can skip or repeat entries after a kill while it applies or defragments (etcd#13766, etcd#14685)."""
+    if not node.has_member or not node.living:
+        return False
     if node.status is not None:
         return (3, 5) <= version_numbers(node.status.version) <= (3, 5, 5)
     stored = version_numbers(node.db.cluster_version, 2) if node.db is not None else ()

@@ -22,12 +22,14 @@ from fleetrecover.cluster.obstacles import cannot_run
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.placement import changes, displaced, misplaced
 from fleetrecover.cluster.replica import Replica, rebootstrapped, uninstalled_snapshot
+from fleetrecover.cluster.supervisors import units_of
 from fleetrecover.diagnosis.rules.damage import has_corrupt_alarm
 from fleetrecover.diagnosis.rules.prerequisites import trust_findings
 from fleetrecover.diagnosis.rules.reachability import may_hold_member
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import (
+    AWAITS_QUORUM,
     Container,
     NodeFacts,
     Role,
@@ -60,9 +62,12 @@ from fleetrecover.steps import (
     Step,
     stage,
 )
+from fleetrecover.steps._hung import RestartHung
 
 _FORGOTTEN = "is out of range [lastIndex("
 """Part of etcd's panic when the leader remembers more of its log than it has."""
+_NO_ANSWER = ("deadline exceeded", "timed out")
+"""Parts of etcdctl's errors for an endpoint that does not answer."""
 
 
 def repair_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
@@ -386,12 +391,29 @@ def _restart_stage(
     # Fencing frees the name for the instance that is rebuilt without --force-new-cluster, and stops one that has to
     # read its CA again.
     lane = [*fence(ctx, node)] if own.forced or node.runs_with_old_ca else []
+    title = _("Start etcd on {node}", node=node.name)
+    if not lane and _may_restart_hung(ctx, node, member, own):
+        lane.append(RestartHung(*ctx.where(node), ctx.instance_name(node)))
+        title = _("Restart etcd on {node}, which runs but does not answer", node=node.name)
     if member.learner:  # it fails the health check until it is promoted
         lane += start_own_instance(ctx, node, waits_for="nothing", afresh=True)
         lane.append(Promote(*ctx.where(node), contact.name, member.peer_urls, ctx.instance_name(node)))
     else:
         lane += start_own_instance(ctx, node, waits_for="health", afresh=False)
-    return stage(f"start-{node.name}", _("Start etcd on {node}", node=node.name), [lane])
+    return stage(f"start-{node.name}", title, [lane])
+
+
+def _may_restart_hung(ctx: PlanContext, node: NodeFacts, member: ClusterMember, own: Container) -> bool:
+    """Return whether a member runs without answering, and the others have a quorum without it.
+
+    A container that a unit starts is stopped with that unit anyway.
+    """
+    problem = node.status_problem
+    if own.state != "running" or own is not in_place(ctx.survey, node) or problem is None or units_of(ctx.survey, node):
+        return False
+    # Any other failure, such as a missing etcdctl or a wrong password, says nothing about etcd.
+    is_silent = problem.kind == AWAITS_QUORUM or any(text in problem.message for text in _NO_ANSWER)
+    return is_silent and needed_for_quorum(ctx, node, member) is None
 
 
 def _prepare_server(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> list[Step]:

@@ -29,7 +29,7 @@ def test_the_reset_of_three_hosts_has_the_runbooks_commands_in_80_lines():
     assert max(map(len, text.splitlines())) <= 80
     in_order = [
         "etcd1, etcd2, etcd3: stop and fence etcd",
-        "docker stop -t 30 etcd",
+        "docker stop -t 2 etcd",
         "mv /var/lib/etcd/member $DIR/original/member",
         "with --force-new-cluster and without a network",
         "its revision is raised by",
