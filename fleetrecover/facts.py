@@ -499,6 +499,7 @@ class DataDir:
     no_engine: str = ""  # why a non-root login cannot act as root through the container runtime
     absent: AbsentDisk | None = field(default=None, kw_only=True)  # the other fields then describe what lies below it
     unused_mount: AbsentDisk | None = field(default=None, kw_only=True)  # absent too, but optional or given up
+    hiding_mount: str = field(default="", kw_only=True)  # mounted over the files that the running etcd uses
 
     @property
     def can_reflink(self) -> bool:

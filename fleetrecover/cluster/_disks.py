@@ -25,9 +25,9 @@ def needs_no_mount(node: NodeFacts, instance: Container | None) -> bool:
         return False
     if data.absent.at_boot:
         return not data.wal and _is_given_up_by_run(node, spare_root(data.path))
-    # A disk that is mounted by hand counts only if the directory has older data, so that etcd last ran on the disk.
+    # A disk that is mounted by hand is missing after each reboot. A directory without data then says nothing about it.
     is_empty = data.absent.written is None or (node.db is not None and node.db.revision == _EMPTY_REVISION)
-    return is_empty or runs_without_mount(node, instance)
+    return (is_empty and data.absent.attached is False) or runs_without_mount(node, instance)
 
 
 def _is_given_up_by_run(node: NodeFacts, spare: str) -> bool:

@@ -112,6 +112,8 @@ class DataListing:
     kept_files: Mapping[str, tuple[WalFile, ...]]  # by run: the files of original/
     hold: Lease | None
     without_mount: DataDir | None = field(default=None, kw_only=True)  # `data`, if etcd does not use its absent mount
+    mounted_at: str = field(default="", kw_only=True)  # the mount point above the data, unless that is /
+    is_open: bool | None = field(default=None, kw_only=True)  # an etcd has a database open there; None if none was seen
 
 
 def data_listing(path: str, wal: str = "") -> Probe[DataListing]:
@@ -179,13 +181,15 @@ def parse_listing(path: str, text: str) -> DataListing:
         keeps=tuple(_keep(run_dir) for run_dir in run_dirs if _RUN.fullmatch(posixpath.basename(run_dir["path"]))),
         kept_files={posixpath.basename(run_dir["path"]): _kept_files(run_dir) for run_dir in run_dirs},
         hold=_hold(single),
+        mounted_at=single.get("mounted-at", ""),
+        is_open="here" in several["open-db"] if several["open-db"] else None,
     )
 
 
 def _gathered(text: str) -> tuple[dict[str, str], dict[str, list[str]], list[dict[str, Any]]]:
     """Split a listing into single values, repeated values, and the values of each run directory."""
     single: dict[str, str] = {}
-    several: dict[str, list[str]] = {key: [] for key in ("other", "inner", "file", "walfile", "astray")}
+    several: dict[str, list[str]] = {key: [] for key in ("other", "inner", "file", "walfile", "astray", "open-db")}
     run_dirs: list[dict[str, Any]] = []
     for line in text.split("\n"):
         key, found, value = line.partition("=")

@@ -26,6 +26,7 @@ from fleetrecover.diagnosis.quorum_held import rebuilt_for_clients, with_quorum
 from fleetrecover.diagnosis.quorum_lost import without_quorum
 from fleetrecover.diagnosis.result import Diagnosis, Verdict, blocked
 from fleetrecover.diagnosis.rules import damage, distributions, hosts, instances, runs, symptoms, unknown, versions
+from fleetrecover.diagnosis.rules._mounts import hidden_data_findings
 from fleetrecover.diagnosis.rules.histories import same_machine, two_clusters
 from fleetrecover.diagnosis.rules.instances import ambiguous_instance_findings, auto_remove, forbidden, node_findings
 from fleetrecover.diagnosis.rules.members import authentication
@@ -260,7 +261,8 @@ def _not_seen(survey: Survey, options: RecoverOptions) -> Finding | None:
     if survey.healthy:
         return None
     there = [node for node in survey.nodes if node.reachable and node.name not in options.dead]
-    found = [each for node in there for each in (*forbidden(survey, node), *ambiguous_instance_findings(survey, node))]
+    rules = (forbidden, ambiguous_instance_findings, hidden_data_findings)
+    found = [each for node in there for rule in rules for each in rule(survey, node)]
     return next(iter(found), None) or unknown.blind_host_finding(survey)
 
 

@@ -43,9 +43,9 @@ from fleetrecover.util.files import read_bytes
 from fleetrecover.util.text import dumps
 
 KIND = "fleetrecover-survey"
-SCHEMA = 8
+SCHEMA = 9
 """Version 2 added facts that version 1 readers reject, and is planned with today's defaults (see `plan_of`). Version 3 has
-the result of the check for damage, which earlier files lack. Versions 4 to 8 added facts that earlier readers reject.
+the result of the check for damage, which earlier files lack. Versions 4 to 9 added facts that earlier readers reject.
 """
 MOST = bounds.SAVED_FILE
 """The maximum file size in bytes. A member's log takes about six bytes per entry."""

@@ -11,6 +11,7 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.supervisors import supervised_elsewhere
 from fleetrecover.diagnosis.advice import permission_advice_for, to_stop
 from fleetrecover.diagnosis.finding import Finding, Severity
+from fleetrecover.diagnosis.rules._mounts import hidden_data_findings
 from fleetrecover.diagnosis.rules.hosts import obstacle
 from fleetrecover.diagnosis.rules.instances import (
     DATA_UNWRITABLE,
@@ -68,6 +69,7 @@ def _reasons(survey: Survey, node: NodeFacts, free: frozenset[str]) -> Iterator[
     yield from ambiguous_instance_findings(survey, node)
     yield from forbidden(survey, node)
     yield from in_container(survey, node)
+    yield from hidden_data_findings(survey, node)
     yield from wrapped(survey, node)
 
 

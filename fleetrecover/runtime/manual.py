@@ -98,6 +98,11 @@ def mount(point: str) -> str:
     return join(("mount", point))
 
 
+def unmount(point: str) -> str:
+    """Unmount a filesystem."""
+    return join(("umount", point))
+
+
 def make_directory(path: str) -> str:
     """Create an empty directory."""
     return join(("mkdir", "-p", path))

@@ -45,6 +45,7 @@ from fleetrecover.survey.status import (
     status_probe,
     with_status,
 )
+from fleetrecover.survey.wal import read_remote_log
 from fleetrecover.util._secrets import remember
 
 
@@ -149,6 +150,8 @@ def read_member(
     if Replica.of(read).skips_writes:
         # A lease grant between the reads of the WAL and the database looks the same. A new commit index tells them apart.
         read = _with_live_facts(read, with_status(fleet, reader, node, more[0], reader.batch(more)[0]))
+    if _runs_below_mount(reader, read, listing, wanted):
+        return replace(read, data=replace(listing.data, hiding_mount=listing.mounted_at))
     if listing.without_mount is not None and listing.data.absent is not None:
         if needs_no_mount(read, own):
             return replace(read, data=listing.without_mount)
@@ -159,6 +162,22 @@ def read_member(
         absent = Problem(UNMOUNTED, _("the disk of {path} is not there", path=listing.data.absent.path))
         return replace(seen, log_problem=absent, db_problem=absent)
     return read
+
+
+def _runs_below_mount(
+    reader: NodeReader, node: NodeFacts, listing: probes.DataListing, memory: ReadCache | None
+) -> bool:
+    """Return whether the files in the data directory are not those of the running etcd, because a mount hides these."""
+    if node.status is None or not listing.mounted_at:
+        return False
+    if listing.is_open is not None:
+        return not listing.is_open
+    # The process could not be inspected. A busy member's WAL is behind the commit index that it reported only for a moment.
+    if memory is None or node.log is None or node.log.last.index >= node.status.commit:
+        return False
+    files = probes.member_files(f"{listing.data.real}/member", listing.data.wal)
+    again, __ = reader.tried("WAL", lambda: read_remote_log(reader, reader.read(files)))
+    return again is not None and again.last.index < node.status.commit
 
 
 def _with_live_facts(node: NodeFacts, asked: NodeFacts) -> NodeFacts:

@@ -99,7 +99,6 @@ def test_the_mount_comes_before_a_choice_of_sides():
         pytest.param(True, 60, "repair", False, id="a-run-has-only-fenced-the-host"),
         pytest.param(True, None, "reset", True, id="a-run-has-given-it-up"),
         pytest.param(False, 60, None, True, id="noauto"),
-        pytest.param(False, None, None, True, id="noauto-and-empty"),
         pytest.param(False, 59, None, False, id="noauto-and-etcd-last-ran-on-other-files"),
     ],
 )
@@ -108,6 +107,21 @@ def test_which_absent_mounts_block_a_host(at_boot, written, kind, is_free):
     runs = (RunDir("r1", f"{DATA}.fleetrecover/r1", RunManifest("r1", "fake", "n2", "", kind)),) if kind else ()
     node = with_node(survey, "n1", keeps=runs).node("n1")
     assert needs_no_mount(node, replace(node.containers[0], started_at="1970-01-01T00:01:00Z")) is is_free
+
+
+@pytest.mark.parametrize(("attached", "is_free"), [(True, False), (None, False), (False, True)])
+def test_an_empty_directory_below_a_noauto_line_is_unknown_if_the_device_may_be_there(attached, is_free):
+    disk = replace(DISK, at_boot=False, written=None, attached=attached)
+    node = with_data_dir(stopped_survey(3, 0), "n1", absent=disk).node("n1")
+    assert needs_no_mount(node, node.containers[0]) is is_free
+
+
+def test_a_mount_over_a_running_etcd_degrades_a_cluster_and_blocks_its_recovery():
+    serving = diagnose(with_data_dir(healthy_survey(3), "n1", hiding_mount=DATA), RecoverOptions())
+    assert (serving.verdict, serving.remedy) == (Verdict.DEGRADED, Remedy.NONE)
+    for options in (RecoverOptions(), RecoverOptions(survivor="n1")):
+        down = diagnose(with_data_dir(stopped_survey(3, 2), "n1", hiding_mount=DATA), options)
+        assert (down.remedy, down.cause.code) == (Remedy.BLOCKED, "hidden-by-mount")
 
 
 def test_empty_hosts_with_a_noauto_line_are_reseeded_with_a_warning_that_has_the_mount():

@@ -151,6 +151,25 @@ def test_unmounted_disks_block_until_they_are_mounted_or_given_up(fleet, given_u
             assert_whole(lab, tool, early | late)
 
 
+@pytest.mark.slow
+@types(manual.unmount)
+@pytest.mark.parametrize("has_old_files", [True, False])
+def test_a_disk_that_is_mounted_over_a_running_etcd_blocks_until_it_is_unmounted(fleet, has_old_files):
+    lab, tool = with_sudo_password(*fleet(3))
+    with image_on(lab, "etcd1", "data.img", DATA):
+        if has_old_files:
+            lab.shell("etcd1", f"mount -o loop /opt/data.img /mnt; cp -a {DATA}/member /mnt/; umount /mnt")
+        lab.shell("etcd1", f"mount -o loop /opt/data.img {DATA}")
+        written = lab.client().fill("/late/", 50, host="etcd1")
+        assert tool.run("diagnose").code == 10
+        for name in ("etcd2", "etcd3"):
+            lab.shell(name, f"docker stop -t 1 etcd; rm -r {DATA}/member")
+        assert tool.run("recover", "--yes", lab.name).code == 12
+        type_lines(finding(tool, "hidden-by-mount")["advice"])
+        tool.recover(lab.name)
+        assert_whole(lab, tool, written)
+
+
 @contextmanager
 def with_line_in_fstab(lab, options):
     try:

@@ -310,6 +310,13 @@ def test_a_survey_of_the_eighth_format_has_bypassed_disks_and_removed_members() 
     assert (second.data.absent.bypassed, second.lost_peer_addresses) == (True, ("198.18.0.9",))
 
 
+def test_a_survey_of_the_ninth_format_has_hiding_mounts_and_members_outside_the_inventory() -> None:
+    saved = offline.read(Path(__file__).parent / "saved/survey-format-9.json")
+    first, [sighting] = saved.survey.nodes[0], saved.survey.sightings
+    assert (saved.version, first.data.hiding_mount, first.is_control_plane) == (9, "/var/lib/etcd", True)
+    assert (sighting.address, sighting.etcd_answers) == ("198.18.0.9", True)
+
+
 def test_a_survey_of_the_fourth_format_says_why_etcd_exited() -> None:
     saved = offline.read(Path(__file__).parent / "saved/survey-format-4.json")
     first = saved.survey.nodes[0]

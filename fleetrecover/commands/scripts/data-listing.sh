@@ -131,6 +131,23 @@ absent_disk() {
   done
   [ -z "$target" ] || printf 'dangling=%s\ndangling-to=%s\n' "$(line "$link")" "$(line "$target")"
 }
+# A disk that is mounted after etcd has started hides the files that etcd has open. Prints the mount point above the data,
+# unless that is /, and where each database is that an etcd has open.
+open_databases() {
+  apart "$near" / || return 0
+  point=$near
+  while ! apart "$point" "${point%/*}/"; do point=${point%/*}; done
+  printf 'mounted-at=%s\n' "$(line "$point")"
+  device=$(stat -L -c %d "$r/member/snap/db" 2>/dev/null) || device=$(stat -c %d "$near")
+  for pid in $(pgrep -x etcd); do
+    # shellcheck disable=SC2012  # one process for thousands of sockets
+    ls -l "/proc/$pid/fd" 2>/dev/null | sed -n 's|.* \([0-9][0-9]*\) -> .*/member/snap/db|\1|p' | while read -r fd deleted; do
+      its=$(stat -L -c %d "/proc/$pid/fd/$fd" 2>/dev/null) || continue
+      if [ "$its" = "$device" ] || [ -n "$deleted" ]; then echo open-db=here; else echo open-db=elsewhere; fi
+    done
+  done
+}
+open_databases
 absent_disk "$p" "$r"
 [ -z "$wal" ] || absent_disk "$wal" "$w"
 [ -d "$r/member" ] || may /etc/fstab

@@ -29,6 +29,7 @@ from fleetrecover.cluster.supervisors import recreated_by_unit
 from fleetrecover.commands.shell import join
 from fleetrecover.diagnosis.advice import engine_advice, no_container, to_copy_out
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity, type_of
+from fleetrecover.diagnosis.rules._mounts import hidden_data_findings
 from fleetrecover.diagnosis.rules.rancher_container import rancher_advice, stand_in_findings
 from fleetrecover.diagnosis.rules.supervisors import manager_findings
 from fleetrecover.diagnosis.suggestions import OnHost, suggest
@@ -303,6 +304,7 @@ def unmanageable_findings(survey: Survey) -> list[Finding]:
                 *other_runtime(survey, node),
                 *forbidden(survey, node),
                 *in_container(survey, node),
+                *hidden_data_findings(survey, node),
                 *wrapped(survey, node),
             ]
             found += [*ambiguous_instance_findings(survey, node), *_wal_apart(survey, node)]
