@@ -129,6 +129,7 @@ def _sample(name: str, hint: Any) -> Any:
         "wanted": [(0, 64), (4096, 64)],
         "targets": [("etcd2", "10.0.0.2", 2380)],
         "log": containers.container_logs("docker", "etcd").command,
+        "ours": {9},
         "files": evidence.CertificateFiles("/c", "/k", "/ca"),
         "meta": MetaPage(4096, 3, 9, 2),
         "route": peer_copy.PeerRoute("h", 2380, *[evidence.CertificateFiles("/c", "/k", "/ca")] * 2),

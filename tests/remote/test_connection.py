@@ -36,7 +36,7 @@ from fleetrecover.remote.carrier import Carrier
 from fleetrecover.remote.config.resolve import find_client
 from fleetrecover.remote.config.settings import TargetResolver
 from fleetrecover.remote.openssh import OpenSshTransport
-from fleetrecover.remote.reach import NotReady
+from fleetrecover.remote.reach import NotReady, _NoGreeting
 from fleetrecover.survey.collect import take_survey
 from tests.remote.sshd import NO_SHELL_USER, PLAIN_USER, SUDO_USER, Sshd, free_port, make_key, public
 from tests.remote.test_script import running
@@ -438,7 +438,7 @@ def test_a_server_that_hangs_up_is_unreachable(greeting: bytes) -> None:
                 sock.sendall(greeting)
 
         threading.Thread(target=accept, daemon=True).start()
-        refusal(nowhere(server.getsockname()[1], timeout=5), NotReady if greeting else Unreachable)
+        refusal(nowhere(server.getsockname()[1], timeout=5), _NoGreeting if greeting else Unreachable)
 
 
 @lab
