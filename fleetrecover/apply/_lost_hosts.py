@@ -15,7 +15,8 @@ class LostHosts:
     """One wait for hosts that do not respond. It lasts `patience` seconds, which is enough for a reboot.
 
     `takes_writes` says whether the cluster does so without a host, or None if that is unknown. `is_expendable` says
-    whether the run could continue without it, and is None in a command that never does.
+    whether the run could continue without it and the other hosts that were then found lost. It is None
+    in a command that never does.
     """
 
     patience: float
@@ -39,14 +40,14 @@ class LostHosts:
             return False
         if not waited and not isinstance(error, Unreachable):
             return True  # only a connection has dropped so far
-        expendable = self.is_expendable is not None and self.is_expendable(host)
         is_due = now - self._looked.get(host, now - limits.TELL_AGAIN) >= limits.TELL_AGAIN
-        is_over = expendable and waited >= limits.LOST_HOST
-        if not is_due and not (is_over and self._looked[host] - self._since[host] < limits.LOST_HOST):
+        may_be_over = self.is_expendable is not None and waited >= limits.LOST_HOST
+        if not is_due and not (may_be_over and self._looked[host] - self._since[host] < limits.LOST_HOST):
             return True
         self._looked[host] = now
         serving = self.takes_writes(host)
-        if is_over and not serving:
+        expendable = self.is_expendable is not None and self.is_expendable(host)
+        if may_be_over and expendable and not serving:
             return False
         limit = limits.LOST_HOST if expendable and not serving else self.patience
         self.note(_status(error, serving=serving, left=limit - waited, expendable=expendable))
@@ -56,7 +57,7 @@ class LostHosts:
 def _status(error: RemoteError, *, serving: bool | None, left: float, expendable: bool) -> str:
     lost = _("{host} does not respond ({reason}).", host=error.host, reason=error.reason)
     if serving is None:
-        cluster = _("No other member can be asked whether the cluster takes writes.")
+        cluster = _("It is unknown whether the cluster takes writes.")
     else:
         cluster = _("The cluster takes writes.") if serving else _("The cluster takes no writes.")
     if expendable:

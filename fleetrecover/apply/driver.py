@@ -28,7 +28,8 @@ from fleetrecover.apply._lost_hosts import LostHosts
 from fleetrecover.apply.events import Events
 from fleetrecover.apply.seed_source import SeedSource
 from fleetrecover.cluster.instances import named_container, own_name, own_of
-from fleetrecover.commands import actions, codes, probes, units
+from fleetrecover.cluster.members import quorum
+from fleetrecover.commands import actions, codes, evidence, probes, units
 from fleetrecover.commands.base import LOST_HOLD, MAY_RUN_STILL, TIMED_OUT, Action, Probe, busy_with
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.paths import RunPaths
@@ -88,6 +89,7 @@ class Driver:
     memory: ReadCache = field(default_factory=ReadCache, kw_only=True)
     undoable: bool = field(default=True, init=False)  # whether an error may offer `undo`
     is_expendable: Callable[[str], bool] | None = field(default=None, init=False)  # as in `LostHosts`
+    lost: frozenset[str] = field(default=frozenset(), init=False)  # the hosts that did not respond when last queried
     dead: tuple[str, ...] = field(
         default=(), init=False
     )  # the hosts and members that must still be dead at the first start
@@ -235,16 +237,26 @@ class Driver:
         return LostHosts(patience, self.clock, self.events.note, self._takes_writes, self.is_expendable)
 
     def _takes_writes(self, without: str) -> bool | None:
-        """Return whether another member commits a request, or None if none can be asked. See `apply._commits`."""
-        hosts = [
-            node.host
-            for node in self.survey.nodes
-            if node.accessible and node.name != without and self.can_ask(node.name)
-        ]
-        answers = look_at(hosts, lambda host: self.reader(host.name, waits=False).read(self.ctl(host.name).alarms()))
-        if all(isinstance(answer, Unreachable) for answer in answers.values()):
-            return None
-        return () in answers.values()
+        """Query the other hosts, and note in `lost` which do not respond. Return whether a member commits a request.
+
+        That is unknown if the lost hosts may be a quorum. See `apply._commits`.
+        """
+
+        def commits(host: Host) -> bool:
+            reader = self.reader(host.name, waits=False)
+            if self.can_ask(host.name):
+                return reader.read(self.ctl(host.name).alarms()) == ()
+            reader.read(evidence.local_addresses())
+            return False
+
+        hosts = [node.host for node in self.survey.nodes if node.accessible]
+        answers = look_at([host for host in hosts if host.name != without], commits)
+        lost = {without, *(name for name, each in answers.items() if isinstance(each, Unreachable | OutcomeUnknown))}
+        self.lost = frozenset(lost)
+        if any(answer is True for answer in answers.values()):
+            return True
+        is_needed = self.is_expendable is not None and not self.is_expendable(without)
+        return None if is_needed or len(lost) >= quorum(len(hosts)) else False
 
     def read(self, node: str, probe: Probe[T]) -> T:
         """Run one probe, with retries if the connection fails."""

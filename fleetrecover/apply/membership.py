@@ -15,7 +15,7 @@ from fleetrecover.apply._peer_port import require_peer_port
 from fleetrecover.apply.driver import Driver, member_with
 from fleetrecover.apply.instances import describe_instance, instance_state, launch
 from fleetrecover.apply.waiting import failure_check, wait, wait_healthy
-from fleetrecover.cluster.members import own_id
+from fleetrecover.cluster.members import locate_members, own_id
 from fleetrecover.commands import actions, probes, space
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.etcdctl import REFUSED, UNHEALTHY, Etcdctl
@@ -54,6 +54,7 @@ def change_membership(
     one failed request, while another voter accepts the same change.
     """
     voter, since, output = step.leader, driver.clock(), ""
+    begun, check_voters = since, _voters_check(driver, step)
 
     def attempt() -> None:
         nonlocal voter, since, output
@@ -61,6 +62,8 @@ def change_membership(
         try:
             output = driver.act(asked, action(driver.ctl(voter)), look=done).text
         except CommandFailed as error:
+            if isinstance(step, s.AddMember) and driver.clock() - begun >= limits.NEXT_VOTER:
+                check_voters()
             if UNHEALTHY in f"{error.stderr} {error}" and driver.clock() - since >= limits.NEXT_VOTER:
                 voter, since = next_voter(driver, step, voter), driver.clock()
             raise
@@ -75,6 +78,22 @@ def change_membership(
             host=step.leader,
         )
     return output
+
+
+def _voters_check(driver: Driver, step: s.AddMember | s.RemoveMember) -> Callable[[], None]:
+    """Return a check that names a voter which is lost or keeps exiting. etcd only says that the cluster is unhealthy."""
+    checks: dict[str, Callable[[], None]] = {}
+
+    def check() -> None:
+        if not checks:
+            voters = tuple(member for member in driver.known_members(step.leader) if not member.learner)
+            for host in {member.host for member in locate_members(driver.survey, voters, frozenset())} - {step.node}:
+                if host is not None and driver.survey.node(host).accessible:
+                    checks[host] = failure_check(driver, host, driver.container(host))
+        for each in checks.values():
+            each()
+
+    return check
 
 
 def next_voter(driver: Driver, step: s.AddMember | s.RemoveMember, current: str) -> str:

@@ -9,7 +9,12 @@ from itertools import combinations
 
 from fleetrecover.cluster.histories import histories
 from fleetrecover.cluster.instances import own_container
-from fleetrecover.cluster.interrupted import post_reset_membership, survivor_lost_after_undo, survivor_replaced
+from fleetrecover.cluster.interrupted import (
+    PostResetMembership,
+    post_reset_membership,
+    survivor_lost_after_undo,
+    survivor_replaced,
+)
 from fleetrecover.cluster.members import ClusterMember, quorum, voting
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.placement import can_elect, misplaced
@@ -461,7 +466,7 @@ def resume(
         return stuck
     grown = post_reset_membership(survey, wish.dead, run.run, run.survivor)
     if grown is not None and not grown.enough:
-        return _blocked_by_voters(survey, grown.away, known, choice if isinstance(choice, Choice) else None, found, run)
+        return _blocked_by_voters(survey, grown, known, choice if isinstance(choice, Choice) else None, found, run)
     why = _("run {run} is in progress, with survivor {survivor}", run=run.run, survivor=run.survivor)
     return Diagnosis(
         Verdict.QUORUM_LOST,
@@ -514,13 +519,14 @@ def _pin_problem(survey: Survey, options: RecoverOptions, run: ActiveRun) -> str
 
 def _blocked_by_voters(
     survey: Survey,
-    away: Sequence[ClusterMember],
+    grown: PostResetMembership,
     known: tuple[ClusterMember, ...],
     choice: Choice | None,
     found: list[Finding],
     run: ActiveRun,
 ) -> Diagnosis:
     """Block the run because voters that it has added are unreachable, and the survivor has no quorum without them."""
+    away = grown.away
     # A reachable host may have the same name as a missing member, which is then named by its ID.
     labels = [member.label if survey.at_hand(member.label) is None else member.by_id for member in away]
     names = joined(", ", labels)
@@ -537,6 +543,13 @@ def _blocked_by_voters(
         )
     cause = unaccounted_finding(survey, labels, away, so)
     kept = _("{advice}; writes since the {method} are preserved", advice=cause.advice, method=run.method)
+    # The voters that are absent or dead may have committed writes without the reachable ones.
+    if grown.voters - 1 - len(grown.at_hand) >= quorum(grown.voters):
+        kept = _(
+            "{advice}. They may have taken writes since the {method}, which that loses",
+            advice=cause.advice,
+            method=run.method,
+        )
     return blocked(replace(cause, node=None, advice=kept), known, choice, found, run)
 
 

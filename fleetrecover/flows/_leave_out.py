@@ -1,12 +1,12 @@
 """Continue a run without the hosts that have failed during it.
 
-They are hidden from the following surveys and planned for as dead, so the run continues with the plan that a second
-`recover --dead` would make. `planning._failed_hosts` decides when that is safe.
+The following surveys record them as failed, without querying them. They are planned for as dead, so the run continues with
+the plan that a second `recover --dead` would make. `planning._failed_hosts` decides when that is safe.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, cast
 
@@ -15,29 +15,38 @@ from fleetrecover.apply._commits import with_commits
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.start import is_remade
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.errors import FleetRecoverError, OutcomeUnknown, Unreachable, without_host
+from fleetrecover.errors import FleetRecoverError, OutcomeUnknown, RemoteError, Unreachable, without_host
 from fleetrecover.facts import Survey
-from fleetrecover.flows.session import Environment
+from fleetrecover.flows.session import Environment, recorded
 from fleetrecover.language import _, ngettext
 from fleetrecover.model import Command, Host, Result, Transport
-from fleetrecover.planning._failed_hosts import Failures, closing, setting_aside, writable_members
+from fleetrecover.planning._failed_hosts import Failures, closing, not_continued, setting_aside, writable_members
 from fleetrecover.planning.context import PlanContext
+from fleetrecover.planning.plan import Plan
+from fleetrecover.records.journal import CONTINUES
 from fleetrecover.steps import Stage
+from fleetrecover.survey._second_opinion import with_inaccessible
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.util.clock import now
 from fleetrecover.util.run_names import short_id
 
 
+class HostFailed(RemoteError):
+    """The run has given the host up. That says nothing about whether it is alive, so no node is asked about it."""
+
+    kind = "failed"
+
+
 @dataclass(frozen=True)
 class _Hiding:
-    """A transport on which the hosts in `hidden` answer no query."""
+    """A transport that does not query the hosts in `hidden`."""
 
     inner: Transport
     hidden: Failures
 
     def batch(self, host: Host, commands: Sequence[Command]) -> list[Result]:
         if host.name in self.hidden:
-            raise Unreachable(host.name, without_host(host.name, self.hidden[host.name].message))
+            raise HostFailed(host.name, without_host(host.name, self.hidden[host.name].message))
         return self.inner.batch(host, commands)
 
     def __getattr__(self, name: str) -> Any:
@@ -51,13 +60,22 @@ class LeftOut:
     env: Environment
     driver_for: Callable[[Survey], Driver]
     errors: dict[str, FleetRecoverError] = field(default_factory=dict)
+    later_runs: list[Plan] = field(default_factory=list)  # those that have rebuilt the cluster again, after a failure
+    guard: str = ""  # why the run did not continue without other hosts, as a sentence
     _setting_aside: list[Stage] = field(default_factory=list)
     _closing: list[Stage] = field(default_factory=list)
     _unfinished: dict[str, FleetRecoverError] = field(default_factory=dict)  # the hosts that could not be set aside
 
     def survey(self) -> Survey:
         """Survey all hosts, including those that are left out, and find out which members commit."""
-        return with_commits(take_survey(self.env.fleet, self.env.transport), self.env.transport)
+        return self._survey(self.env.transport)
+
+    def _survey(self, transport: Transport) -> Survey:
+        return with_inaccessible(with_commits(take_survey(self.env.fleet, transport), transport), transport)
+
+    def decline(self, failed: Collection[str], reason: str) -> None:
+        """Note for the ending why the run may not continue without these hosts."""
+        self.guard = not_continued(failed, reason) if failed else ""
 
     def transport(self, more: Failures | None = None) -> Transport:
         """Return the transport for planning. It hides the hosts that are left out, and those in `more`."""
@@ -91,12 +109,12 @@ class LeftOut:
         stages = setting_aside(self.context(survey, {**self.errors, **failed}, run), backs_up=False)
         if writable_members(survey) or not stages:
             return survey
-        transport = self._hiding(self.driver_for(survey).run_past_failures(stages))
-        return with_commits(take_survey(self.env.fleet, transport), transport)
+        return self._survey(self._hiding(self.driver_for(survey).run_past_failures(stages)))
 
     def add(self, survey: Survey, failed: Failures, run: str) -> None:
         """Leave the hosts out from now on. `survey` shows them as they are."""
         self.errors.update(failed)
+        self.guard = ""
         ctx = self.context(survey, failed, run)
         self._setting_aside += setting_aside(ctx, backs_up=True)
         self._closing += filter(None, [closing(ctx)])
@@ -140,9 +158,15 @@ def has_passed(survey: Survey, host: str, error: FleetRecoverError) -> bool:
     return is_back or is_remade({host: error})
 
 
-def later_run_note(run: str) -> str:
+def later_run_note(plan: Plan) -> str:
     """Return what the operator has to know about a run that has rebuilt the cluster without a failed host."""
     return _(
-        "Run {run} restored the quorum after the failure, and has backups of its own. A rollback begins with that run.",
-        run=short_id(run),
+        "Run {run} restored the quorum after the failure, and has backups of its own. An undo of this run includes it.",
+        run=short_id(plan.run),
     )
+
+
+def record_later_run(cluster: str, plan: Plan, first: str) -> None:
+    """Give such a run a journal, so that `runs` lists it and `undo` finds it. Its steps are in the journal of `first`."""
+    with recorded(cluster, plan.run, "recover", {"survivor": plan.survivor, CONTINUES: first}) as journal:
+        journal.write("end", outcome="continuation")

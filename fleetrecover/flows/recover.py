@@ -292,7 +292,7 @@ def judged(report: RecoveryReport) -> RecoveryReport:
         )
     else:
         return report
-    error.report = report  # type: ignore[union-attr]
+    error.report, error.guard = report, report.guard  # type: ignore[union-attr]
     lost = {name: Unreachable(name, report.left_out[name]) for name in report.unreachable}
     raise error.after({**lost, **report.failures} if report.outcome == "partial" else {})
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field, replace
 
 from fleetrecover import limits
@@ -32,7 +32,7 @@ from fleetrecover.errors import (
     without_host,
 )
 from fleetrecover.facts import RESEED, NodeFacts, Proof, Survey, settle
-from fleetrecover.flows._leave_out import LeftOut, later_run_note
+from fleetrecover.flows._leave_out import LeftOut, later_run_note, record_later_run
 from fleetrecover.flows._replan import Replanner, as_confirmed
 from fleetrecover.flows.losses import losses_of_choice
 from fleetrecover.flows.observe import RecoverEnvironment
@@ -43,6 +43,7 @@ from fleetrecover.language.message import paragraphs
 from fleetrecover.planning._failed_hosts import (
     Attempt,
     Failures,
+    Guard,
     await_unhealthy,
     writable_members,
 )
@@ -131,6 +132,7 @@ class RecoveryRun:
                 has_cause = error.failures or isinstance(error.__cause__, Undetermined)
                 following = self._plan_after({**self.failures, **error.failures}) if has_cause else None
                 if following is None:
+                    error.guard = self._left_out.guard
                     raise
                 attempt = following
         if causes and report.outcome == "recovered":
@@ -215,11 +217,14 @@ class RecoveryRun:
     def _plan_after(self, failures: Failures) -> Attempt | None:
         """Return the plan with which the run continues after these failures; None if it must not do so unasked."""
         if self.exact or self._attempt is None:
+            self._left_out.decline(failures, Guard.SAVED_PLAN.value)
             return None
         following = self._replanner.plan_after(self._attempt, self.options, failures)
         if following is None:
             return None
         attempt, self.options = following
+        if attempt.plan in self._left_out.later_runs:
+            record_later_run(self.env.fleet.cluster, attempt.plan, self.handle.journal.run)
         self.failures.clear()
         self.prepare(attempt.survey, attempt.plan)
         return attempt
@@ -265,11 +270,11 @@ class RecoveryRun:
             handlers={**RECOVER, AssemblePair: assemble},
             memory=self.env.memory,
         )
-        driver.is_expendable = self._is_expendable
+        driver.is_expendable = lambda host: self._is_expendable({host, *driver.lost})
         return driver
 
-    def _is_expendable(self, host: str) -> bool:
-        return not self.exact and self._attempt is not None and self._replanner.is_expendable(self._attempt, host)
+    def _is_expendable(self, lost: Collection[str]) -> bool:
+        return not self.exact and self._attempt is not None and self._replanner.is_expendable(self._attempt, lost)
 
     def after_hold(self, driver: Driver, plan: Plan) -> tuple[Survey, Diagnosis, Plan]:
         """Block the units, so that none can recreate a container, then survey again and require the same plan.
@@ -418,7 +423,7 @@ class RecoveryRun:
         conclusion = with_kubernetes(as_diagnosed(seen, self.options.dead), kubernetes)
         revisions = [each.revision for each in (proof, self.highest) if each is not None]
         confirmed = (
-            self._confirmed.plan if self._confirmed is not None and (failed or self._replanner.later_runs) else plan
+            self._confirmed.plan if self._confirmed is not None and (failed or self._left_out.later_runs) else plan
         )
         return RecoveryReport(
             run=confirmed.run,
@@ -438,6 +443,7 @@ class RecoveryRun:
             outside=tuple(member.label for member in voting(live_seats(seen, seen.healthy)) if member.host is None),
             exit_code=_exit_code_after(conclusion) if outcome == "recovered" else 0,
             next=self.what_remains(survey, seen, plan, conclusion),
+            guard=self._left_out.guard,
             method=self.method,
             excluded=(*(each for each in self.excluded if each.host not in failed), *_excluded(failed)),
             revision=confirmed.revision,
@@ -453,7 +459,7 @@ class RecoveryRun:
             rest = remaining_work(
                 survey, seen, missing=told.missing, unable=unable, second_cluster=self.second_cluster, failed=failed
             )
-            return paragraphs([*map(later_run_note, self._replanner.later_runs), rest])
+            return paragraphs([*map(later_run_note, self._left_out.later_runs), rest])
         if told.verdict is Verdict.HEALTHY:
             return etcd_only_advice(survey, seen)
         return formatted("{}. {}", told.diagnosis.why, told.next)

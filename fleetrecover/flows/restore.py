@@ -115,7 +115,9 @@ class _Restore(Flow[RestorePlan, RestoreReport]):
             raise CheckFailed(message, hint=cure).after(result.failures)
         if result.failures:
             rest = by_host({name: error.message for name, error in result.failures.items()})
-            raise StoppedPartWay(_("the snapshot was restored; still to do: {rest}", rest=rest)).after(result.failures)
+            error = StoppedPartWay(_("the snapshot was restored; still to do: {rest}", rest=rest))
+            error.guard = result.guard
+            raise error.after(result.failures)
         return result
 
 

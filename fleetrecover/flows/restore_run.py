@@ -38,7 +38,7 @@ from fleetrecover.errors import (
 )
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Proof, Survey
-from fleetrecover.flows._leave_out import LeftOut, later_run_note, own_errors
+from fleetrecover.flows._leave_out import LeftOut, later_run_note, own_errors, record_later_run
 from fleetrecover.flows.observe import RecoverEnvironment, look
 from fleetrecover.flows.recover_run import RecoveryRun
 from fleetrecover.flows.restore_planner import RestoreEnvironment, RestorePlanner
@@ -48,12 +48,16 @@ from fleetrecover.language.message import paragraphs
 from fleetrecover.model import Transport
 from fleetrecover.planning._failed_hosts import (
     Failures,
+    Guard,
+    Stakes,
+    Voters,
     await_leader,
     await_unhealthy,
-    could_form_quorum,
     failed_hosts,
+    guard_against,
     has_every_write,
     removing,
+    voters_of,
 )
 from fleetrecover.planning.ending import remaining_work
 from fleetrecover.planning.restore_inputs import RestorePlan
@@ -81,6 +85,7 @@ class RestoreReport:
     losses: Losses | None = None
     kubernetes: KubernetesHealth = field(default_factory=KubernetesHealth)
     next: str = ""  # what to do about the hosts that were left out
+    guard: str = field(default="", kw_only=True)  # why it did not continue without the hosts in `failures`
 
     @property
     def verification(self) -> Verification:
@@ -142,7 +147,6 @@ class RestoreRun:
     def __post_init__(self) -> None:
         self._left_out = LeftOut(self.means, self.driver_for)
         self._done: list[str] = []  # the names of the stages that are over
-        self._later_runs: list[str] = []
 
     def driver_for(self, survey: Survey) -> Driver:
         """Return a driver for the plan that was made from this survey."""
@@ -164,6 +168,13 @@ class RestoreRun:
 
     def work(self, survey: Survey, plan: RestorePlan) -> RestoreReport:
         """Apply the plan, verify the cluster, and close the run if nothing has failed."""
+        try:
+            return self._work(survey, plan)
+        except StoppedPartWay as error:
+            error.guard = error.guard or self._left_out.guard
+            raise
+
+    def _work(self, survey: Survey, plan: RestorePlan) -> RestoreReport:
         begun = self.means.clock()
         held = plan.stage(HOLD)
         if held is not None:
@@ -171,7 +182,7 @@ class RestoreRun:
         driver = self.driver_for(survey)
         outsiders = (hex_id(each.member_id) for each in survey.sightings if not each.host)
         driver.dead = () if survey.healthy else (*plan.dead, *outsiders)
-        driver.is_expendable = lambda host: self._may_drop(survey, plan, [host])
+        driver.is_expendable = lambda host: self._is_expendable(survey, plan, {host, *driver.lost})
         self.apply(driver, plan, held)
         self.means.events.note(_("verifying the cluster"))
         trial = self.trial(survey, plan)
@@ -194,8 +205,11 @@ class RestoreRun:
             seconds_to_whole=round(whole - begun, 1),
             outcomes=tuple(self.outcomes),
             failures=dict(self.failures),
+            guard=self._left_out.guard,
             kubernetes=judge_kubernetes(seen, query_control_plane(seen, self.means.transport), just_recovered=in_time),
-            next=paragraphs([*map(later_run_note, self._later_runs), _next(survey, seen, plan, self._left_out.errors)]),
+            next=paragraphs(
+                [*map(later_run_note, self._left_out.later_runs), _next(survey, seen, plan, self._left_out.errors)]
+            ),
         )
 
     def after_hold(self, driver: Driver, held: s.Stage, plan: RestorePlan) -> tuple[Survey, RestorePlan]:
@@ -252,22 +266,22 @@ class RestoreRun:
         if failed and (planned.name != "start" or not self._leave_out(driver.survey, plan, stage, failed)):
             self.failures.update(failed)
 
-    def _may_drop(self, survey: Survey, plan: RestorePlan, absent: Collection[str]) -> bool:
-        """Return whether these hosts, which cannot be stopped, are too few for a quorum of the new or of the old members."""
-        if len(set(absent) & set(plan.targets)) >= quorum(len(plan.targets)) or len(plan.targets) == 1:
-            return False
-        if "switch" in self._done:
-            return True  # the old data is in the backups
-        present = [node.name for node in survey.nodes if node.accessible and node.name not in absent]
-        members = diagnose(survey, RecoverOptions(frozenset(plan.dead))).seats
-        return not members or not could_form_quorum(members, present)
+    def _stakes(self, survey: Survey, plan: RestorePlan) -> Stakes:
+        """The restored members could form a quorum without us, and so could the old ones until their data is backed up."""
+        electorates: list[Voters] = [plan.targets]
+        if "switch" not in self._done:
+            old = diagnose(survey, RecoverOptions(frozenset(plan.dead))).seats
+            electorates += [voters_of(old)] if old else []
+        return Stakes(hosts=_without(plan, self._left_out.errors).targets, electorates=electorates)
+
+    def _is_expendable(self, survey: Survey, plan: RestorePlan, lost: Collection[str]) -> bool:
+        return guard_against(self._stakes(survey, plan), survey, lost, lost) is None
 
     def _leave_out(self, survey: Survey, plan: RestorePlan, stage: s.Stage, failures: Failures) -> bool:
         """Leave out the hosts that have failed in a stage, and return whether that was safe."""
         is_untested = plan.stage("prove") is not None and "prove" not in self._done
-        if (
-            not failures or is_untested or stage.name == "open"
-        ):  # nothing is stopped, and the fault may be the snapshot's
+        # Until the snapshot is tested nothing is stopped, and the fault may be the snapshot's.
+        if not failures or is_untested or stage.name == "open":
             return False
         if self.failures:  # an earlier failure was not safe to leave out
             return False
@@ -277,10 +291,12 @@ class RestoreRun:
         # The old cluster keeps serving if one of its members cannot stage the snapshot.
         steps = stage.steps if stage.name == "prepare" else plan.steps
         failed = {name: error for name, error in failed_hosts(survey, steps, seen, own).items() if name in remaining}
-        absent = {name for name in plan.targets if not seen.node(name).accessible}
-        if stage.name.startswith("fence"):
-            absent |= failures.keys()
-        if not failed or failed.keys() >= set(remaining) or not self._may_drop(survey, plan, absent):
+        if not failed:
+            return False
+        not_stopped = failures.keys() if stage.name.startswith("fence") else ()
+        guard = guard_against(self._stakes(survey, plan), seen, failed, not_stopped)
+        if guard is not None:
+            self._left_out.decline(failed, guard.value)
             return False
         if "switch" in self._done:
             seen = self._left_out.stop(seen, failed, plan.run)
@@ -290,7 +306,7 @@ class RestoreRun:
     def _regain_quorum(self, driver: Driver, plan: RestorePlan) -> None:
         """Wait for a leader among the hosts that remain. If they are too few, recover from them as `recover` would."""
         remaining = _without(plan, self._left_out.errors).targets
-        if len(remaining) < quorum(len(plan.targets)) and not self._later_runs:
+        if len(remaining) < quorum(len(plan.targets)) and not self._left_out.later_runs:
             self._recover(driver, plan, remaining)
             return
         waiting = await_leader(driver.survey, remaining, plan.run)
@@ -313,6 +329,8 @@ class RestoreRun:
             failed, undoable=True
         )
         closing = _without(plan, failed).closing
+        if not sound:
+            self._left_out.decline(failed, Guard.WRITES.value)
         if not sound or closing is None or driver.close(closing):
             raise error
         env = RecoverEnvironment(
@@ -322,10 +340,13 @@ class RestoreRun:
         try:
             survey, diagnosis, recovery = look(env, options, run=new_run(seen))
         except (Refused, Undetermined) as refusal:
+            self._left_out.decline(failed, refusal.problem)
             raise error from refusal
         if recovery is None or recovery.survivor not in sound:
+            self._left_out.decline(failed, Guard.WRITES.value)
             raise error
-        self._later_runs.append(recovery.run)
+        self._left_out.later_runs.append(recovery)
+        record_later_run(means.fleet.cluster, recovery, plan.run)
         run = RecoveryRun(env, options, self.grip, self.outcomes)
         run.execute(survey, diagnosis, recovery)
         driver.clients.clear()
@@ -378,7 +399,7 @@ class RestoreRun:
         if waiting is None:
             return False
         driver = self.driver_for(seen)
-        driver.is_expendable = lambda host: self._may_drop(seen, plan, [host])
+        driver.is_expendable = lambda host: self._is_expendable(seen, plan, {host, *driver.lost})
         try:
             driver.stage(waiting)
         except StoppedPartWay as error:

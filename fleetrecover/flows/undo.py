@@ -38,6 +38,7 @@ from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning import undo as u
 from fleetrecover.planning.clean import AcceptedLoss, CleanPlan, check_kept, make_clean, to_remove
 from fleetrecover.planning.ending import LastLook, describe_failed, reconnect_advice
+from fleetrecover.records._continuations import continuations
 from fleetrecover.records.documents import stages_document
 from fleetrecover.records.journal import Journal
 from fleetrecover.records.results import StepResult
@@ -89,7 +90,20 @@ def undo(means: UndoEnvironment, wanted: str, accepted: AcceptedLoss | None = No
 
     Raises InputError, Refused or Held before any change, and StoppedPartWay after.
     """
-    return carry_out(_Undo(means, wanted, accepted or AcceptedLoss()), means)
+    accepted = accepted or AcceptedLoss()
+    for later in _continuations_in_effect(means, wanted):
+        carry_out(_Undo(means, later, accepted), means)
+    return carry_out(_Undo(means, wanted, accepted), means)
+
+
+def _continuations_in_effect(env: UndoEnvironment, wanted: str) -> list[str]:
+    """Return the later runs that the wanted run's own command has started, latest first. They are undone before it."""
+    later = continuations(env.fleet.cluster, wanted)
+    if not later:
+        return []
+    survey = take_survey(env.fleet, env.transport, logs=False)
+    in_effect = {run_dir.run for node in survey.nodes for run_dir in node.keeps if not run_dir.undone}
+    return [run for run in later if run in in_effect]
 
 
 @dataclass(frozen=True)

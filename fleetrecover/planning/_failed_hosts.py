@@ -5,8 +5,9 @@ It may if no acknowledged write can be lost, and if the hosts that cannot be sto
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from enum import Enum
 
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.members import ClusterMember, live_seats, members_of, quorum, voting
@@ -16,7 +17,7 @@ from fleetrecover.cluster.run_data import adopted, read_from_backup
 from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import FleetRecoverError, RemoteError, Unreachable, without_host
-from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.facts import RESEED, NodeFacts, Survey
 from fleetrecover.language import _
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.fencing import fence, resume_rolling_snapshots
@@ -26,11 +27,27 @@ from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.repair import _FORGOTTEN, has_forgotten_entries, remove_dead
 from fleetrecover.planning.run_record import base_manifest
 from fleetrecover.planning.units import units_of_plan
-from fleetrecover.steps import AwaitQuorum, Fence, FinishRun, OpenRun, RemoveLeftover, Stage, Step, StopUnit, stage
+from fleetrecover.steps import (
+    AddMember,
+    Adopt,
+    AdoptSeed,
+    AwaitQuorum,
+    Fence,
+    FinishRun,
+    KeepData,
+    OpenRun,
+    RemoveLeftover,
+    Stage,
+    Step,
+    StopUnit,
+    stage,
+)
 from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
 from fleetrecover.survivor.evidence import candidates_of
 
 Failures = Mapping[str, FleetRecoverError]
+Done = Collection[tuple[str, str]]
+"""The steps of a run that have succeeded, as (class name, host)."""
 
 
 def writable_members(survey: Survey) -> tuple[NodeFacts, ...]:
@@ -98,23 +115,58 @@ def _await(survey: Survey, hosts: Sequence[str], run: str) -> AwaitQuorum:
 # --- the guards ---
 
 
-def could_form_quorum(members: Sequence[ClusterMember], present: Collection[str]) -> bool:
-    """Return whether the voters that are not on the `present` hosts are a quorum. Unknown voters might be."""
-    voters = voting(members)
-    return not voters or sum(member.host not in present for member in voters) >= quorum(len(voters))
+class Guard(Enum):
+    """Why a run may not continue without some hosts. Each value completes "…, because"."""
+
+    SAVED_PLAN = _("a saved plan runs exactly as it was saved")
+    NOBODY_REMAINS = _("no other member would remain")
+    SURVIVOR = _("no other host has the survivor's data")
+    STILL_RUNS = _("etcd could not be stopped there, and still answers the other nodes")
+    SECOND_CLUSTER = _("the voters that cannot be stopped could form a quorum of their own")
+    WRITES = _("the remaining members may lack acknowledged writes")
 
 
-def can_do_without(survey: Survey, failed: Collection[str]) -> bool:
-    """Return whether a member remains beside the `failed` hosts, and the inaccessible voters cannot form a second cluster."""
-    if any(node.name not in failed for node in writable_members(survey)):
-        return True  # a quorum is on this side
-    logs = [node.log for node in survey.nodes if node.name not in failed and node.accessible and node.log is not None]
-    if not logs:
-        return False
-    best, present = max(logs, key=lambda log: log.last), [node.name for node in survey.nodes if node.accessible]
-    # A change of membership that is not known to be committed may never take effect.
-    configurations = (best.configuration, best.configuration_at_end)
-    return not any(could_form_quorum(members_of(survey, each), present) for each in configurations)
+def not_continued(hosts: Iterable[str], reason: str) -> str:
+    """Return the sentence of an ending that says why the run did not leave these hosts out."""
+    return _("The run did not continue without {hosts}, because {reason}.", hosts=", ".join(hosts), reason=reason)
+
+
+Voters = Sequence[str | None]
+"""The host of each voter of one membership; None for a voter on no known host."""
+
+
+def voters_of(members: Sequence[ClusterMember]) -> Voters:
+    """Return the hosts of these members' voters."""
+    return [member.host for member in voting(members)]
+
+
+@dataclass(frozen=True, kw_only=True)
+class Stakes:
+    """What a recovery or a restore must keep if it continues without some hosts."""
+
+    hosts: Collection[str]  # those that could serve in the end
+    survivor: str | None = None  # it has the only copy of the data
+    electorates: Sequence[Voters] = ()  # the memberships that could elect a leader
+
+
+def guard_against(stakes: Stakes, survey: Survey, failed: Collection[str], lost: Collection[str] = ()) -> Guard | None:
+    """Return why the run may not continue without the `failed` hosts; None if it may.
+
+    etcd cannot be stopped on a host that the survey shows as inaccessible, or that was `lost` since.
+    """
+    if set(stakes.hosts) <= set(failed):
+        return Guard.NOBODY_REMAINS
+    if stakes.survivor in failed:
+        return Guard.SURVIVOR
+    present = [node.name for node in survey.nodes if node.accessible and node.name not in lost]
+    for voters in stakes.electorates:
+        # Voters that are unknown might be a quorum.
+        if not voters or sum(host not in present for host in voters) >= quorum(len(voters)):
+            return Guard.SECOND_CLUSTER
+    # On a host that can be fenced, another program may have etcd's ports.
+    if any(each.host in failed and each.host not in present and each.etcd_answers for each in survey.sightings):
+        return Guard.STILL_RUNS
+    return None
 
 
 def has_every_write(survey: Survey, survivor: str) -> bool:
@@ -168,18 +220,45 @@ class Attempt:
             return False
         return not adopted(now.node(self.survivor), self.plan.run)
 
-    def could_serve_elsewhere(self, now: Survey, moved: Collection[str]) -> bool:
-        """Return whether a host that was lost has data with which it and other absent hosts are a quorum.
+    def stakes(self, now: Survey, failed: Collection[str], done: Done) -> Stakes:
+        """Return the stakes as a survey after the failures shows them."""
+        electorates = list(self._earlier_electorates(now, done))
+        writable = [node.name for node in writable_members(now)]
+        if set(writable) - set(failed):  # a quorum is on this side
+            return Stakes(hosts=writable, electorates=electorates)
+        logs = {node.name: node.log for node in now.nodes if node.accessible and node.log is not None}
+        best = max((log for name, log in logs.items() if name not in failed), key=lambda log: log.last, default=None)
+        if best is not None:
+            # A change of membership that is not known to be committed may never take effect.
+            electorates += [
+                voters_of(members_of(now, each)) for each in (best.configuration, best.configuration_at_end)
+            ]
+        # Only a reseed that has installed its data has other members with the survivor's.
+        is_reseed = self.plan.method is not None and self.plan.method.name == RESEED
+        has_copies = bool(writable) or (is_reseed and not self.is_rebuilding(now))
+        return Stakes(hosts=logs.keys(), survivor=None if has_copies else self.survivor, electorates=electorates)
 
-        That data may be of an earlier cluster, or of a side that is given up. The hosts in `moved` have it in their backups.
-        """
-        present = [node.name for node in now.nodes if node.accessible]
+    def _earlier_electorates(self, now: Survey, done: Done) -> Iterator[Voters]:
+        """Yield the voters in the data of each lost host. That may be of an earlier cluster, or of a side that is given up."""
         for node in self.survey.nodes:
-            if node.name in present or node.name in moved or node.log is None or not node.has_member:
-                continue
-            if could_form_quorum(members_of(self.survey, node.log.configuration_at_end), present):
-                return True
-        return False
+            is_out_of_reach = not now.node(node.name).accessible and (KeepData.__name__, node.name) not in done
+            if is_out_of_reach and node.log is not None and node.has_member:
+                yield voters_of(members_of(self.survey, node.log.configuration_at_end))
+
+    def expected_stakes(self, done: Done) -> Stakes:
+        """Return the stakes as the plan and its progress suggest them, while a lost host is still waited for."""
+        installing = [
+            (type(step).__name__, step.node) for step in self.plan.steps if isinstance(step, Adopt | AdoptSeed)
+        ]
+        if not installing:
+            voters = voters_of([each for each in self.diagnosis.seats if not each.among(frozenset(self.plan.dead))])
+        elif any(each in done for each in installing):  # the old members no longer count
+            voters = [host for __, host in installing]
+        else:
+            voters = voters_of(self.diagnosis.seats)
+        added = {host for step, host in done if step == AddMember.__name__} - set(voters)
+        hosts = [node.name for node in self.survey.healthy] if self.survivor is None else [self.survivor]
+        return Stakes(hosts=hosts, survivor=self.survivor, electorates=[[*voters, *added]])
 
     def keeps_every_write(self, now: Survey, fresh: Attempt) -> bool:
         """Return whether a new plan loses no write beyond those that the operator has accepted to lose with this one."""

@@ -59,7 +59,7 @@ class LastLook:
 
 def ending(error: FleetRecoverError, last: LastLook, run: str) -> tuple[str, str]:
     """Return the message and the advice for the error that has stopped a run."""
-    message = paragraphs([_("{sentence}.", sentence=error.message), _availability(last.survey)])
+    message = paragraphs([_("{sentence}.", sentence=error.message), error.guard, _availability(last.survey)])
     steps = _steps_after(error, last, run)
     advice = steps[0] if len(steps) == 1 else numbered(_("Left to do:"), steps)
     is_recorded = any(node.keep(run) is not None for node in last.survey.nodes)

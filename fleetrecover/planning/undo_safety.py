@@ -182,6 +182,8 @@ def _restored_since(survey: Survey, kept: Mapping[str, RunDir], states: Mapping[
         run_dir, state = kept.get(node.name), states.get(node.name)
         if run_dir is None or state is None or not state.adopted or not moves(node, run_dir):
             continue
+        if node.data is not None and not node.has_member and run_dir.discarded:
+            continue  # it has failed, and was left out only because the others had all its writes
         found = [node.status.revision] if node.status else [node.db.revision] if node.db else []
         if not found or state.note is None:
             return None

@@ -27,6 +27,8 @@ from fleetrecover.util.text import dumps
 
 TEMPLATES = "templates"
 """The optional key of an event that lets `report` translate its messages. `read_events` does not return it."""
+CONTINUES = "continues"
+"""The optional key of a `begin` event that names the run whose command has started this one, and whose journal has its steps."""
 
 
 def state_directory() -> Path:
@@ -184,7 +186,9 @@ def find_run(run: str, directory: Path | None = None) -> Path:
     """Return the journal path for a run id, or for a unique prefix or suffix of it. Raises InputError."""
     root = directory or state_directory()
     paths = {path.stem: path for path in root.glob("*/*.jsonl")}
-    return paths[match_run(run, paths, where="on this workstation")]
+    path = paths[match_run(run, paths, where="on this workstation")]
+    first = next((event[CONTINUES] for event in read_events(path) if CONTINUES in event), None)
+    return paths.get(str(first), path)
 
 
 def summary(path: Path) -> PastRun:

@@ -69,6 +69,7 @@ class RecoveryReport:
     dead: tuple[str, ...] = field(default=(), kw_only=True)  # the hosts that were declared dead
     outside: tuple[str, ...] = field(default=(), kw_only=True)  # the voters that have no host in the inventory
     unreachable: tuple[str, ...] = field(default=(), kw_only=True)  # the other hosts in `left_out` that did not respond
+    guard: str = field(default="", kw_only=True)  # why it did not continue without the hosts in `failures`
 
     @property
     def keeps(self) -> bool:

@@ -14,6 +14,7 @@ _WORDS = {
     "step done": _("one step done, unfinished"),
     "stopped": _("stopped part-way"),
     "undo-stopped": _("undo stopped part-way"),
+    "continuation": _("part of the previous run"),
     "partial": _("partial, unfinished"),
     "check-failed": _("done, check failed"),
 }

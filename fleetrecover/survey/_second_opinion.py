@@ -196,6 +196,13 @@ def with_second_opinion(survey: Survey, sightings: Sequence[Sighting]) -> Survey
     return replace(survey, nodes=tuple(_judged(survey, node) for node in survey.nodes))
 
 
+def with_inaccessible(survey: Survey, transport: Transport) -> Survey:
+    """Add sightings of the hosts that have answered us, but on which etcd cannot be stopped."""
+    hosts = [node.name for node in survey.nodes if not node.accessible and _kind(node) != Unreachable.kind]
+    places = of_hosts(survey, [name for name in hosts if sighting_of(survey, name) is None])
+    return replace(survey, sightings=(*survey.sightings, *ask_nodes(survey, transport, list(places), limits.PORT)))
+
+
 def _judged(survey: Survey, node: NodeFacts) -> NodeFacts:
     problem, sighting = node.problem, sighting_of(survey, node.name)
     if problem is None or problem.kind not in (NO_GREETING, Unreachable.kind):

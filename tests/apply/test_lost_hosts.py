@@ -88,7 +88,18 @@ def test_a_host_gets_the_time_for_a_reboot_if_the_cluster_serves_or_needs_it(ben
 
 def test_the_cluster_is_not_called_down_if_no_member_can_be_reached(bench):
     _, notes = waiting_for_etcd1(bench, expendable=False, serving=None)
-    assert notes and all("No other member can be asked whether the cluster takes writes" in said for said in notes)
+    assert notes and all("It is unknown whether the cluster takes writes" in said for said in notes)
+
+
+def test_hosts_that_are_lost_together_are_judged_as_a_set(bench):
+    """The workstation has lost its network. The run could do without either host, but not without both."""
+    away_until(bench, 120)
+    bench.transport.script("etcd2", "alarm-list", lost)
+    bench.applier.is_expendable = lambda host: len({host, *bench.applier.lost}) == 1
+    notes = []
+    bench.applier.events = SimpleNamespace(note=notes.append)
+    assert bench.applier.read("etcd1", activity.written("/d")) == 0
+    assert notes and not any("--dead" in said or "takes no writes" in said for said in notes)
 
 
 def test_an_instance_on_a_lost_host_is_not_called_gone_and_ends_the_wait_for_it(bench):

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import signal
-from collections.abc import Iterator
-from contextlib import contextmanager
 
 import pytest
 
 from fleetrecover.lab import Lab
+from tests.e2e.conditions import etcd_exits
 from tests.e2e.conftest import Fleet
 from tests.e2e.snapshots import saved
 from tests.e2e.test_networks import until
@@ -18,21 +17,7 @@ from tests.e2e.witness import Witness
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 OLD, NEW = "3.2.21", "3.5.16"
-TAKE_PORT = """perl -MIO::Socket::INET -e '
-select undef, undef, undef, 0.02 until $s = IO::Socket::INET->new(LocalPort => 2379, Listen => 1, ReuseAddr => 1); sleep 900
-' </dev/null >/dev/null 2>&1 & echo $!"""
 FIREWALL = "INPUT ! -i lo -p tcp --dport 2380 -j REJECT"
-
-
-@contextmanager
-def etcd_exits(lab: Lab, *hosts: str) -> Iterator[None]:
-    """Have another program take the client port as soon as it is free, so that etcd exits at each start."""
-    takers = {host: lab.shell(host, TAKE_PORT).strip() for host in hosts}
-    try:
-        yield
-    finally:
-        for host, pid in takers.items():
-            lab.shell(host, f"kill {pid}")
 
 
 def lose_disks(lab: Lab, witness: Witness, *hosts: str) -> None:
@@ -132,3 +117,41 @@ def test_the_survivor_is_not_started_if_a_dead_host_has_come_back(fleet: Fleet) 
     assert "etcd2: it was declared dead, but responds now" in said and "leave --dead etcd2 out" in said
     assert "etcd" not in lab.shell("etcd1", "docker ps --format '{{.Names}}'").split()
     assert tool.recover(lab.name, "--dead", "etcd3").document["missing"] == ["etcd3"]
+
+
+@pytest.mark.parametrize("kind", ["reset", "restore"])
+def test_one_undo_rolls_back_a_run_that_was_rebuilt_after_a_failure(fleet: Fleet, kind: str) -> None:
+    lab, tool = fleet(3, OLD)
+    written = lab.client().fill("/before/", 20)
+    assert lab.client().verify(written, "etcd1").whole
+    if kind == "restore":
+        saved(tool, "past")
+        words = ["snapshot", "restore", "past", "--replace-living"]
+    else:
+        for host in ("etcd2", "etcd3"):
+            lab.shell(host, "docker stop -t 1 etcd; rm -rf /var/lib/etcd/member")
+        words = ["recover", "--method", "reset"]
+    with etcd_exits(lab, "etcd2", "etcd3"):
+        assert tool.run(*words, "--yes", lab.name).code == 10
+    first, *later = (each["run"] for each in tool.run("runs", "--json").document["runs"])
+    assert later and first in tool.run("report", "--last", "--json").out
+    undone = tool.run("undo", first, "--yes", lab.name)
+    assert undone.code == 0, undone.err
+    assert tool.recover(lab.name).code == 0
+    assert lab.client().verify(written, "etcd3").whole
+
+
+def test_a_voter_that_dies_while_the_next_member_is_added_is_named_and_left_out(fleet: Fleet) -> None:
+    lab, tool = fleet(3)
+    with Witness(lab) as witness:
+        lose_disks(lab, witness, "etcd2", "etcd3")
+        scene = witness.before(("recover",))
+        running = tool.start("recover", "--method", "reset", "--yes", lab.name)
+        until(tool, "intent", step="AddMember", node="etcd3")
+        running.send_signal(signal.SIGSTOP)
+        lab.power_off("etcd2")
+        running.send_signal(signal.SIGCONT)
+        out, err = running.communicate(timeout=600)
+        witness.judge(scene, Ran(running.returncode, out, err))
+        assert (running.returncode, list(witness.members())) == (10, ["etcd1", "etcd3"])
+        assert "etcd2 does not respond" in err

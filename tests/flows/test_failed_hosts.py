@@ -7,9 +7,11 @@ import pytest
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.errors import CommandFailed, StoppedPartWay, Unreachable
+from fleetrecover.facts import Sighting
+from fleetrecover.flows import undo
 from fleetrecover.flows.observe import look
 from fleetrecover.flows.recover import recover
-from fleetrecover.planning._failed_hosts import has_every_write
+from fleetrecover.planning._failed_hosts import Guard, Stakes, guard_against, has_every_write
 from fleetrecover.planning.ending import LastLook, ending
 from fleetrecover.planning.fingerprint import fingerprint
 from fleetrecover.records.saved_plan import SavedPlan
@@ -18,7 +20,6 @@ from tests.flows.test_endings import PANIC, env, fail_once, with_stopped_member
 from tests.planning.builders import with_node
 from tests.worlds import outage_series
 from tests.worlds.builders import off, on, product, say, serving, wiped  # noqa: F401 - product is a fixture
-from tests.worlds.harness import Command, type_in
 from tests.worlds.regressions import available
 from tests.worlds.step_effects import Hands
 from tests.worlds.world import World
@@ -77,16 +78,17 @@ def test_the_second_voter_of_two_is_left_out_although_it_is_unreachable(monkeypa
     assert available(world) == {1, 3} and has_all_writes(world)
 
 
-def test_a_rebuild_after_a_failure_is_undone_before_the_run_that_began_it():
+def test_one_undo_rolls_back_a_run_and_its_rebuild_after_a_failure(monkeypatch):
     world = cluster("3.3.25")
     wiped(world, "n2", "n3")
     world.host("n2").is_broken = True
     original = world.host("n1").disk.writes
     report = recover(env(world), RecoverOptions(method="reset"))
     first, second = sorted(world.host("n1").kept)
-    assert report.run == first and "A rollback begins with that run" in report.next
-    assert [say(world, "undo", run=run).code for run in (first, second)] == [20, 0]
-    assert type_in(world, Command("undo", run=first, whatever=True)).code == 0
+    assert report.run == first and "An undo of this run includes it" in report.next
+    assert say(world, "undo", run=first).code == 20, "without the journal, the runs are not known to belong together"
+    monkeypatch.setattr(undo, "continuations", lambda *_: [second])
+    assert say(world, "undo", run=first).code == 0
     assert world.host("n1").disk.writes == original and len(world.host("n1").disk.roster().voters) == 3
 
 
@@ -97,8 +99,27 @@ def test_two_unreachable_voters_of_three_are_not_left_out(monkeypatch):
     before_step(
         monkeypatch, s.AwaitQuorum, "n1", lambda: [world.power(world.host(name), "cut") for name in ("n2", "n3")]
     )
-    assert say(world, "recover").code == 21
-    assert available(world) == set()
+    answer = say(world, "recover")
+    assert (answer.code, available(world)) == (21, set())
+    assert "without n2, n3, because the voters that cannot be stopped could form a quorum" in answer.message
+
+
+@pytest.mark.parametrize(("is_reachable", "guard"), [(True, None), (False, Guard.STILL_RUNS)])
+def test_an_open_etcd_port_keeps_a_failed_host_in_only_if_it_cannot_be_fenced(is_reachable, guard):
+    survey = with_node(cluster().survey(), "n2", reachable=is_reachable)
+    survey = replace(survey, sightings=(Sighting(address="10.0.0.2", host="n2", client="open"),))
+    hosts = ["n1", "n2", "n3"]
+    assert guard_against(Stakes(hosts=hosts, electorates=[hosts]), survey, ["n2"]) is guard
+
+
+@pytest.mark.parametrize(
+    ("voters", "lost", "guard"),
+    [(3, 1, None), (2, 1, None), (3, 2, Guard.SECOND_CLUSTER), (3, 3, Guard.NOBODY_REMAINS), (5, 2, None)],
+)
+def test_a_run_continues_without_lost_hosts_unless_they_are_a_quorum(voters, lost, guard):
+    hosts = [f"n{number + 1}" for number in range(voters)]
+    gone = hosts[-lost:]
+    assert guard_against(Stakes(hosts=hosts, electorates=[hosts]), cluster(size=voters).survey(), gone, gone) is guard
 
 
 @pytest.mark.parametrize(("kind", "code"), [(s.KeepData, 21), (s.Join, 10)])

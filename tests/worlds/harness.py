@@ -116,7 +116,7 @@ def held(*_: object) -> Iterator[Any]:
 def survey_of(_fleet: object, transport: World, *, logs: bool = True, **_: object) -> Survey:
     survey, hidden = transport.survey(logs), getattr(transport, "hidden", {})
     nodes = tuple(
-        NodeFacts(node.host, reachable=False, problem=Problem("unreachable", hidden[node.name].message))
+        NodeFacts(node.host, reachable=False, problem=Problem("failed", hidden[node.name].message))
         if node.name in hidden
         else node
         for node in survey.nodes
@@ -278,7 +278,12 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
         "take_survey": survey_of,
         "with_commits": as_surveyed,
     },
-    fleetrecover.flows._leave_out: {"take_survey": survey_of, "with_commits": as_surveyed, "now": Clock.now},
+    fleetrecover.flows._leave_out: {
+        "take_survey": survey_of,
+        "with_inaccessible": as_surveyed,
+        "with_commits": as_surveyed,
+        "now": Clock.now,
+    },
     fleetrecover.survey.verify: {"take_survey": survey_of, "take_hashes": hashes_of},
     fleetrecover.apply.driver: {"fan_out": in_order},
     fleetrecover.snapshots.advice: {"advised": lambda _f, _t, _s, diagnosis, _m=None: diagnosis},

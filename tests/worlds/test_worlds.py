@@ -13,6 +13,7 @@ import fleetrecover.diagnosis.diagnose as diagnosis_module
 import fleetrecover.survivor.evidence as chosen_module
 from fleetrecover.diagnosis.quorum_lost import without_quorum
 from fleetrecover.errors import Refused
+from fleetrecover.flows import _replan
 from fleetrecover.flows.recover_run import RecoveryRun
 from fleetrecover.planning._failed_hosts import Attempt
 from fleetrecover.survivor.candidates import Candidate
@@ -116,7 +117,7 @@ def test_parsed_wals_match_the_simulated_disks() -> None:
 def test_the_oracle_for_failing_hosts_catches_a_run_without_its_guards(
     product: None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(RecoveryRun, "_is_only_cluster", lambda *_: True)
+    monkeypatch.setattr(_replan, "guard_against", lambda *_: None)
     monkeypatch.setattr(Attempt, "keeps_every_write", lambda *_: True)
     found = {failure.invariant for seed in range(301, 361, 2) for failure in judge_failing_host(seed).failures}
     assert found == {"F1", "F2"}
