@@ -64,13 +64,14 @@ def _put(number: int) -> dict[str, object]:
 
 def write(lab: Lab, numbers: range, batch: int, threads: int) -> int:
     """Write these objects, `batch` to a transaction, and return the last revision."""
+    client = lab.client(timeout=120)
 
     def work(lane: int) -> int:
         revision = 0
-        with closing(lab.client(timeout=120).connect(lab.hosts[0].name)) as connection:
+        with closing(client.connect(lab.hosts[0].name)) as connection:
             for first in range(lane * batch, len(numbers), threads * batch):
                 puts = {put["request_put"]["key"]: put for put in map(_put, numbers[first : first + batch])}
-                answer = connection.request("POST", "/v3/kv/txn", {"success": list(puts.values())})
+                answer = connection.request("POST", f"{client.api}/kv/txn", {"success": list(puts.values())})
                 revision = int(answer["header"]["revision"])
         return revision
 
@@ -95,13 +96,16 @@ def _update(number: int) -> dict[str, object]:
 
 def churn(lab: Lab, entries: int, threads: int = 8) -> None:
     """Write that many single transactions, and compact the history from time to time."""
+    client = lab.client(timeout=120)
 
     def work(lane: int) -> None:
-        with closing(lab.client(timeout=120).connect(lab.hosts[0].name)) as connection:
+        with closing(client.connect(lab.hosts[0].name)) as connection:
             for number in range(lane, entries, threads):
-                answer = connection.request("POST", "/v3/kv/txn", _update(number))
+                answer = connection.request("POST", f"{client.api}/kv/txn", _update(number))
                 if number % COMPACT_EVERY == 0:
-                    connection.request("POST", "/v3/kv/compaction", {"revision": answer["header"]["revision"]})
+                    connection.request(
+                        "POST", f"{client.api}/kv/compaction", {"revision": answer["header"]["revision"]}
+                    )
 
     with ThreadPoolExecutor(threads) as pool:
         list(pool.map(work, range(threads)))
@@ -116,8 +120,9 @@ def fill(lab: Lab, version: str, megabytes: int, entries: int = 0) -> None:
         lab.reset_etcd(version)
     revision = write(lab, range(compacted), 100, 2)
     write(lab, range(compacted, count - tail), 100, 2)
-    with closing(lab.client(timeout=300).connect(lab.hosts[0].name)) as connection:
-        connection.request("POST", "/v3/kv/compaction", {"revision": revision, "physical": True})
+    client = lab.client(timeout=300)
+    with closing(client.connect(lab.hosts[0].name)) as connection:
+        connection.request("POST", f"{client.api}/kv/compaction", {"revision": revision, "physical": True})
     for host in lab.hosts:
         lab.upgrade_etcd(host.name, version)  # the same version, without --snapshot-count
     lab.wait_healthy(timeout=300)

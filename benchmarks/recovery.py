@@ -2,7 +2,7 @@
 
     python -m benchmarks.recovery [--nodes 3 5] [--etcd 3.4.23 3.5.16] [--rtt 0 50] [--rounds 5]
                                   [--only auto runbook …] [--killed] [--data 100 1000] [--mbit 20] [--torn]
-                                  [--entries 60000] [--off] [--healthy] [--store DIRECTORY]
+                                  [--entries 60000] [--off] [--follower] [--healthy] [--store DIRECTORY]
 
 | | |
 |-|-|
@@ -14,17 +14,18 @@
 | runbook | a careful bash script of the runbook (runbook.sh), one kept connection to each host |
 | ansible | a playbook of it (runbook.yml), with pipelining and kept connections; from `pip install ansible-core` |
 
-Needs root and the lab. In each round all hosts lose power during writes, and the disks of a majority are wiped. With `--killed`
-only the containers are killed. *First write* is the time until a member acknowledges a write, and *downtime* adds the longest
+Needs root and the lab. In each round all hosts but the leader's lose power during writes, and return with empty disks. The
+survivor keeps running with a watcher and a writer. With `--follower` it was not the leader. With `--killed` every container is
+killed instead. *First write* is the time until a member acknowledges a write, and *downtime* adds the longest
 later stall. *Whole* is the time until the command exits, and *first change* until fleetrecover's first step, by its journal. The
 contenders take turns. The table has medians, and ratios to the runbook. Memory is the peak of the command's own process.
 
-`--data` gives database sizes in megabytes (see dataset.py) and implies `--killed`. `--torn` also destroys the survivor's last
+`--data` gives database sizes in megabytes (see dataset.py). `--torn` implies `--killed`, and also destroys the survivor's last
 transaction, which only fleetrecover repairs. `--entries` is the length of the WAL since the last snapshot. `--store` keeps the
 data for the next run. All SSH goes through one link on loopback, which counts the bytes. `--rtt` (milliseconds) and `--mbit` slow
 it down; if `remote` takes part, they apply to it alone. Each mix of `--nodes`, `--etcd`, `--rtt` and `--data` has a table.
 
-`--off` is the runbook's own outage, and needs `--data`. All machines but one lose power while the cluster serves, and their
+`--off` is the runbook's own outage, and needs `--data`. The machines stay off, and their
 packets are dropped. fleetrecover declares them dead. The runbook stops etcd, renames it and runs it with `--force-new-cluster`.
 
 `--healthy` breaks nothing. It times `diagnose` and `check` on an empty cluster and on one with `--data`, while a client writes.
@@ -45,7 +46,7 @@ import time
 import tomllib
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, redirect_stdout, suppress
+from contextlib import contextmanager, nullcontext, redirect_stdout, suppress
 from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import partial
@@ -62,6 +63,7 @@ from fleetrecover.lab import Lab
 from fleetrecover.lab import host as lab_host
 from fleetrecover.lab.client import EtcdFailed, encode
 from fleetrecover.lab.drill import leader_of
+from tests.e2e.conditions import watching
 from tests.e2e.proxy import Line, Proxy, proxied
 from tests.e2e.test_networks import inventory
 from tests.terminal import on_terminal
@@ -69,6 +71,8 @@ from tests.terminal import on_terminal
 ROOT = Path(__file__).parents[1]
 READING = 5.0
 """Seconds for which the operator reads the plan before confirming it."""
+VERSION_POLL = 5.0
+"""Seconds after which a leader has a connection to each peer for its version. Its shutdown waits for that request."""
 STEP_DOWN = 12.0
 """Seconds after which a member without peers has no leader: more than two of RKE's election timeouts."""
 
@@ -251,25 +255,19 @@ def ssh_config(lab: Lab, path: Path, proxies: Mapping[str, Proxy]) -> None:
     (path / "ssh_config").write_text("\n".join([*lines, ""]))
 
 
-def kill_all(lab: Lab, *, killed: bool = True) -> Outage:
-    """Kill every container at once while eight clients write, or else cut the power. The leader is to survive."""
+def kill_all(lab: Lab) -> Outage:
+    """Kill every container at once while eight clients write. The leader is to survive."""
     leader = leader_of(lab)
     with lab.client().writer(prefix="/bench/", threads=8) as writer:
         writer.wait_for(2000)
-        if killed:
-            with ThreadPoolExecutor() as pool:
-                list(pool.map(lambda host: lab.shell(host.name, "docker kill etcd"), lab.hosts))
-        else:
-            lab.kill_all_at_once(power=True)
-        acknowledged = writer.stop()
-    if not killed:
-        lab.power_on(*(host.name for host in lab.hosts))
-    return acknowledged, leader
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(lambda host: lab.shell(host.name, "docker kill etcd"), lab.hosts))
+        return writer.stop(), leader
 
 
-def lose_most(lab: Lab, *, killed: bool = False) -> Outage:
+def lose_most(lab: Lab) -> Outage:
     """Stop the cluster with `kill_all`, and empty a majority's disks."""
-    acknowledged, leader = kill_all(lab, killed=killed)
+    acknowledged, leader = kill_all(lab)
     for name in [host.name for host in lab.hosts if host.name != leader][-(len(lab.hosts) // 2 + 1) :]:
         lab.wipe(name)
     return acknowledged, leader
@@ -284,7 +282,7 @@ def keep_writing(lab: Lab, begun: float, ended: threading.Event) -> tuple[float,
     connection, acknowledged = client.connect(next(hosts).name), []
     while not ended.wait(0.1 if acknowledged else 0.02):
         try:
-            connection.request("POST", "/v3/kv/put", {"key": encode("/bench-after"), "value": encode("x")})
+            connection.request("POST", f"{client.api}/kv/put", {"key": encode("/bench-after"), "value": encode("x")})
             acknowledged.append(time.monotonic())
         except EtcdFailed:
             connection.close()
@@ -310,13 +308,13 @@ Break = Callable[[Lab, str], Outage]
 """Starts a cluster of an etcd version, and breaks it."""
 
 
-def small_outage(lab: Lab, version: str, *, killed: bool) -> Outage:
-    """Break a new cluster that has next to no data."""
+def small_outage(lab: Lab, version: str) -> Outage:
+    """Kill a new cluster that has next to no data."""
     lab.reset_etcd(version)
-    return lose_most(lab, killed=killed)
+    return lose_most(lab)
 
 
-def start_with(lab: Lab, data: Dataset, version: str) -> None:
+def start_with(lab: Lab, version: str, *, data: Dataset) -> None:
     """Start a healthy cluster on the dataset."""
     data.put_back(lab, version, [host.name for host in lab.hosts])
     for host in lab.hosts:
@@ -324,14 +322,23 @@ def start_with(lab: Lab, data: Dataset, version: str) -> None:
     lab.wait_healthy(timeout=300)
 
 
-def machines_off(lab: Lab, version: str, *, data: Dataset) -> Outage:
-    """Cut the power of all hosts but the leader's during writes. Its etcd keeps running, and steps down."""
-    start_with(lab, data, version)
-    survivor = leader_of(lab)
+def live_outage(
+    lab: Lab, version: str, *, start: Callable[[Lab, str], None], stays_off: bool, leader_survives: bool
+) -> Outage:
+    """Cut the power of all hosts but one during writes. Its etcd keeps running. The others may return with empty disks."""
+    start(lab, version)
+    leader = leader_of(lab)
+    survivor = next(host.name for host in lab.hosts if (host.name == leader) is leader_survives)
+    lost = [host.name for host in lab.hosts if host.name != survivor]
+    time.sleep(VERSION_POLL)
     with lab.client().writer(prefix="/last/", threads=2) as writer:
         writer.wait_for(100)
-        lab.power_off(*(host.name for host in lab.hosts if host.name != survivor))
+        lab.power_off(*lost)
         acknowledged = writer.stop()
+    if not stays_off:
+        for name in lost:
+            lab.wipe(name)
+        lab.power_on(*lost)
     os.sync()
     time.sleep(STEP_DOWN)
     return acknowledged, survivor
@@ -365,7 +372,8 @@ def once(lab: Lab, contender: Callable[[Scene], None], directory: Path, outage: 
     thread = threading.Thread(target=lambda: found.append(keep_writing(lab, begun, ended)), daemon=True)
     thread.start()
     try:
-        contender(scene)
+        with watching(lab, survivor) if lab_host.etcd_pids(lab.host(survivor)) else nullcontext():
+            contender(scene)
         whole = time.monotonic() - begun
     finally:
         ended.set()
@@ -446,7 +454,7 @@ def measure_healthy(
 
     lab.reset_etcd(version)
     observe_all("empty")
-    start_with(lab, data, version)
+    start_with(lab, version, data=data)
     observe_all("with data")
     return taken
 
@@ -498,6 +506,7 @@ def _arguments() -> argparse.Namespace:
     parser.add_argument("--data", type=int, nargs="+", default=[0], help="megabytes")
     parser.add_argument("--entries", type=int, default=0, help="with --data: WAL entries since the last snapshot")
     parser.add_argument("--off", action="store_true", help="with --data: all machines but one are off")
+    parser.add_argument("--follower", action="store_true", help="the survivor was a follower, not the leader")
     parser.add_argument("--healthy", action="store_true", help="with --data: time diagnose and check instead")
     parser.add_argument("--store", type=Path, help="with --data: where the data is kept between runs")
     parser.add_argument("--torn", action="store_true", help="with --data: the survivor's database is damaged too")
@@ -525,9 +534,12 @@ def main() -> None:
             for version, rtt, data in product(given.etcd, given.rtt, given.data):
                 with tempfile.TemporaryDirectory(prefix="bench-", dir="/var/tmp") as store, etcd_flags(*flags):
                     dataset = Dataset(data, given.store or Path(store), kill_all, given.torn, given.entries)
-                    lose: Break = dataset if data else partial(small_outage, killed=given.killed)
-                    if given.off:
-                        lose = partial(machines_off, data=dataset)
+                    start = partial(start_with, data=dataset) if data else Lab.reset_etcd
+                    lose: Break = partial(
+                        live_outage, start=start, stays_off=given.off, leader_survives=not given.follower
+                    )
+                    if given.killed or given.torn:
+                        lose = dataset if data else small_outage
                     if given.healthy:
                         taken = measure_healthy(lab, dataset, given.rounds, version, rtt, given.mbit)
                     else:
@@ -535,6 +547,7 @@ def main() -> None:
                 size = f", {data} MB" if data else ", killed" if given.killed else ""
                 size += f", {given.entries:,} entries" if given.entries else ""
                 size += ", machines off" if given.off else ""
+                size += ", a follower survives" if given.follower else ""
                 size += ", torn" if given.torn else ""
                 size += f", {given.mbit:g} Mbit/s" if given.mbit else ""
                 title = f"{nodes} members, etcd {version}{size}, {rtt:g} ms of round trip, {given.rounds} rounds"

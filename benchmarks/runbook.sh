@@ -39,7 +39,7 @@ flag() { flags "$1" etcd-old | tr ' ' '\n' | tr -d '"' | sed -n "s/^--$2=//p" | 
 
 say "stopping every etcd, and setting its container aside"
 for host in "$survivor" "$@"; do
-  on "$host" "docker update --restart=no etcd >/dev/null; docker stop -t 30 etcd >/dev/null; docker rename etcd etcd-old" &
+  on "$host" "docker update --restart=no etcd >/dev/null; docker stop etcd >/dev/null; docker rename etcd etcd-old" &
 done
 wait
 if [ $# -gt 0 ]; then

@@ -26,7 +26,7 @@ def test_the_wal_stays_on_its_host_and_is_replayed_once(fleet, version):
         tool = replace(tool, inventory=path / "hosts.toml")
         assert tool.run("diagnose").code == 0
         assert moved() < 1_000_000
-        acknowledged, survivor = lose_most(lab, killed=True)
+        acknowledged, survivor = lose_most(lab)
         ran = tool.recover(lab.name, "--method", "reset")
         assert moved() < 4_000_000
     assert not lab.client().verify(acknowledged, survivor).missing
@@ -51,7 +51,7 @@ def test_the_wal_stays_on_its_host_and_is_replayed_once(fleet, version):
 def test_recover_from_connects_to_the_peers_before_it_reads_the_wal_and_reads_that_once(fleet, tmp_path, monkeypatch):
     lab, _ = fleet(3, "3.4.23")
     lab.client().fill("/bulk/", 4000, 10_000)
-    _, survivor = lose_most(lab, killed=True)
+    _, survivor = lose_most(lab)
     events, connect, finish = [], sockets._connect_to, Bookmark._finish
 
     def read(bookmark, reader, needed, fetch):
