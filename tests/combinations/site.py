@@ -15,6 +15,7 @@ from fleetrecover.lab import Lab
 from tests.combinations import rows
 from tests.combinations.rows import Row
 from tests.e2e.advice import ACCOUNT, PASSWORD, add_account
+from tests.e2e.conditions import give_lead
 from tests.e2e.conftest import ELECTION, OWNER, process
 from tests.e2e.tool import Tool
 from tests.e2e.witness import Witness
@@ -84,8 +85,13 @@ def built(row: Row, directory: Path) -> Iterator[Site]:
                 known.write(jump.known_line())
             gateway = f'gateway = "root@127.0.0.1:{jump.port}"\ngateway_key = "{jump.login_key}"'
             inventory = inventory.replace("[ssh]", f"[ssh]\n{gateway}")
-        (desk / "hosts.toml").write_text(inventory)
+        if rows.FROM in row.twists:
+            variables["FLEETRECOVER_SSH_CONFIG"] = str(_ssh_config(lab, directory))
+        else:
+            (desk / "hosts.toml").write_text(inventory)
         _add_data(lab, row)
+        names = [host.name for host in lab.hosts]
+        give_lead(lab, names[: row.members // 2] if rows.LED in row.twists else names[row.members // 2 :])
         password = ""
         if row.authentication == rows.AUTH:
             password = _enable_authentication(lab)
@@ -93,6 +99,13 @@ def built(row: Row, directory: Path) -> Iterator[Site]:
         planted = (PASSWORD, SECRET_VALUE, *_private_keys(lab))
         witness = stack.enter_context(Witness(lab, password=password, secrets=planted, desk=desk))
         yield Site(row, lab, _Workstation(desk / "hosts.toml", desk / "state", variables), witness)
+
+
+def _ssh_config(lab: Lab, directory: Path) -> Path:
+    """Write what an operator who has logged in to the hosts before has on the workstation."""
+    path = directory / "ssh_config"
+    path.write_text(f"IdentityFile {lab.directory}/id_ed25519\nUserKnownHostsFile {lab.directory}/known_hosts\n")
+    return path
 
 
 def _share_processor(lab: Lab) -> None:
@@ -152,7 +165,10 @@ def _private_keys(lab: Lab) -> list[str]:
 
 
 def break_cluster(site: Site) -> None:
-    """Let the hosts that will be lost commit writes that the others never get, and then lose them."""
+    """Let the hosts that will be lost commit writes that the others never get, and then lose them.
+
+    The other members keep running, and the witness's clients keep sending them requests.
+    """
     lab, witness = site.lab, site.witness
     witness.wait_for_members(*site.hosts)
     if len(site.lost) > len(site.kept):  # one of two members commits nothing alone

@@ -10,6 +10,8 @@ import pytest
 
 from tests.combinations import rows
 from tests.combinations.site import Site, break_cluster, built, objects
+from tests.e2e.advice import ACCOUNT
+from tests.e2e.conditions import etcd_exits
 from tests.e2e.conftest import labs  # noqa: F401 - the fixture removes what a killed run has left
 from tests.e2e.tool import Ran
 from tests.e2e.witness import span
@@ -18,12 +20,13 @@ from tests.terminal import commands_in
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.usefixtures("labs")]
 
 
-@pytest.mark.parametrize("row", rows.ROWS, ids=lambda row: "-".join(map(str, row)))
+@pytest.mark.parametrize("row", rows.ROWS, ids=str)
 def test_a_life(row, tmp_path):
     with built(row, tmp_path) as site:
         life = Life(site)
         life.outage()
         life.back_to_full_size()
+        life.clean_after_the_way_back()
         life.deletion()
         life.restore_and_undo()
         life.clean()
@@ -36,12 +39,13 @@ class Life:
         self.site, self.row, self.lab, self.witness = site, site.row, site.lab, site.witness
         self.desk = site.tool.inventory.parent
         self._numbers = count()
+        self.cluster, self.names = self.lab.name, {host: host for host in site.hosts}  # as in the inventory
 
     def type(self, line: str, *codes: int) -> Ran:
         """Type a command, confirmed and traced. It must end with one of these codes."""
         words = shlex.split(line.removeprefix("fleetrecover "))
         if words[0] in ("recover", "undelete", "undo", "clean") or words[:2] == ["snapshot", "restore"]:
-            words += ["--yes", self.lab.name]
+            words += ["--yes", self.cluster]
         file = self.desk / str(next(self._numbers))
         trace = self.desk / "0" if words[0] == "support" else file  # `support` packs the first command's trace
         ran = self.witness.run(self.site.tool, *words, "--trace", f"{trace}.trace", "--log", f"{file}.log")
@@ -58,18 +62,37 @@ class Life:
     def outage(self) -> None:
         self.witness.wait_for_members(*self.site.hosts)
         on_every_disk = {write.key for write in self.witness.writes[: -2 * self.row.members]}
+        recover = self.first_command()
         break_cluster(self.site)
-        if self.row.outage == rows.MACHINES_OFF:
-            self.recovered = self.type(f"recover --dead {','.join(self.site.lost)}", 10)
+        absent = self.site.lost if self.row.outage == rows.MACHINES_OFF else []
+        if absent:
+            self.recovered = self.type(f"{recover} --dead {','.join(self.names[host] for host in absent)}", 10)
         elif self.row.outage == rows.CONTAINERS_REMOVED and self.row.runtime != rows.RKE:
             self.recovered = self.recover_without_definitions()
+        elif rows.HOST_FAILS in self.row.twists:
+            absent = self.site.lost[-1:]
+            with etcd_exits(self.lab, *absent):
+                self.recovered = self.type(recover, 10)
         else:
-            self.recovered = self.type("recover", 0)
+            self.recovered = self.type(recover, 0)
         if self.row.outage != rows.CONTAINERS_REMOVED:
             assert re.search(r"Plan \w+: (reset)?", self.recovered.err)[1] == {rows.LARGE: "reset"}.get(self.row.data)
         members = self.witness.members()
-        assert list(members) == (self.site.kept if self.row.outage == rows.MACHINES_OFF else self.site.hosts)
+        assert list(members) == [host for host in self.site.hosts if host not in absent]
         assert all(keys >= on_every_disk for keys in members.values())
+
+    def first_command(self) -> str:
+        """Without an inventory, `recover` names the cluster after its ID and the hosts after their members."""
+        if rows.FROM not in self.row.twists:
+            return "recover"
+        with self.witness.connect("etcd1") as etcd:
+            listed = etcd.ask("cluster/member/list")
+        self.cluster = f"etcd-{int(listed['header']['cluster_id']):x}"[:11]
+        for host in self.lab.hosts:
+            [name] = [each["name"] for each in listed["members"] if f"//{host.address}:" in each["peerURLs"][0]]
+            self.names[host.name] = name.removeprefix("etcd-")
+        self.witness.aliases = {name: host for host, name in self.names.items()}
+        return f"recover --from {ACCOUNT if self.row.login == rows.PASSWORD else 'root'}@{self.lab.hosts[0].address}"
 
     def recover_without_definitions(self) -> Ran:
         """`recover` creates a survivor's container, but leaves its unit or manifest to the operator."""
@@ -89,13 +112,22 @@ class Life:
         steps = re.findall(r"bring back (?:only )?([\w, ]+?) \(.*?(fleetrecover recover[^`]*)`", screen)
         assert bool(steps) is (self.row.outage == rows.MACHINES_OFF)
         for hosts, line in steps:
-            self.lab.power_on(*hosts.split(", "))
+            self.lab.power_on(*(host for host, name in self.names.items() if name in hosts.split(", ")))
             ran = self.type(line, 0, 10, 12, 20)
             if ran.code in (12, 20):
-                kept = f"--survivor ({'|'.join(self.witness.members())})"
+                kept = f"--survivor ({'|'.join(self.names[host] for host in self.witness.members())})"
                 keep = next(each for each in commands_in(ran.err) if re.search(kept, each))
                 self.type(keep, 0, 10)
+        if rows.HOST_FAILS in self.row.twists:
+            [line] = re.findall(r"remove the cause on \w+, then run `(fleetrecover recover[^`]*)`", screen)
+            self.type(line, 0)
         self.assert_full_size()
+
+    def clean_after_the_way_back(self) -> None:
+        """`clean` may refuse only if a backup has a write that the cluster lacks. The witness objects if it deletes one."""
+        kept = set().union(*(self.witness.keys_on_disk(host, only_backups=True) for host in self.site.hosts))
+        has_own_writes = not kept <= self.witness.members()["etcd1"]
+        self.accept_losses(self.type("clean --finished", *((0, 20) if has_own_writes else (0,))))
 
     def deletion(self) -> None:
         self.type("snapshot save nightly", 0)
@@ -121,7 +153,11 @@ class Life:
 
     def clean(self) -> None:
         """The restored cluster took writes, so a backup has keys of its own."""
-        ran, typed = self.type("clean --finished", 20), set()
+        self.accept_losses(self.type("clean --finished", 20))
+
+    def accept_losses(self, ran: Ran) -> None:
+        """Type what each refusal of `clean` advises, until no backup is left."""
+        typed = set()
         while ran.code == 20:
             line = next(each for each in commands_in(ran.err) if "--accept-loss" in each)
             assert line not in typed

@@ -5,7 +5,7 @@ import pytest
 from tests.combinations.rows import ROWS, VALUES, Row
 
 
-@pytest.mark.parametrize(("first", "second"), list(combinations(Row._fields, 2)))
+@pytest.mark.parametrize(("first", "second"), list(combinations(Row._fields[:-1], 2)))
 def test_the_rows_have_every_pair_of_values(first, second):
     met = {(getattr(row, first), getattr(row, second)) for row in ROWS}
     assert met == set(product(getattr(VALUES, first), getattr(VALUES, second)))

@@ -6,7 +6,7 @@ import gzip
 import re
 from base64 import b64encode
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import pairwise
 
 ELECTION_TIMEOUTS = 4
@@ -27,6 +27,19 @@ class Write:
 
 
 @dataclass(frozen=True)
+class Members:
+    """The keys of the members that commit a write. Those in `settled` were acknowledged before any member was read."""
+
+    keys: Mapping[str, set[str]]
+    settled: set[str]
+    inconsistent: Sequence[str] = ()  # their updated and deleted keys do not follow from their writes
+
+    @property
+    def differ(self) -> bool:
+        return len({frozenset(keys & self.settled) for keys in self.keys.values()}) > 1
+
+
+@dataclass(frozen=True)
 class Before:
     """The start of a command. `writes` were acknowledged by then, and `keys` are those that the cluster should have."""
 
@@ -34,6 +47,9 @@ class Before:
     at: float
     writes: int
     keys: set[str]
+    members: Members = field(default_factory=lambda: Members({}, set()))
+    stored: Mapping[str, set[str]] = field(default_factory=dict)  # by host, in its data directory
+    named: set[str] = field(default_factory=set)  # in the backups of the runs that the last refusal has named
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -47,6 +63,8 @@ class After:
     writes: Sequence[Write]  # all up to the end
     later_writes: Sequence[Write]  # those with which the members were tried
     members: Mapping[str, set[str]]  # those that commit a write, with their keys
+    settled: set[str]  # as in `Members`
+    inconsistent: Sequence[str] = ()
     nowhere: set[str]  # the keys that neither the cluster nor a disk has
     leaks: Sequence[str]
 
@@ -60,7 +78,10 @@ class After:
 
 def broken(before: Before, after: After) -> list[str]:
     """Return a line for each rule that a command has broken."""
-    rules = (_no_loss, _no_silent_fall, _every_key_is_kept, _no_downtime, _members_counted, _done_as_confirmed)
+    rules = (
+        *(_no_loss, _survivor_is_kept, _one_cluster, _no_silent_fall, _every_key_is_kept),
+        *(_no_downtime, _was_down, _members_counted, _done_as_confirmed),
+    )
     found = [line for rule in rules for line in rule(before, after)]
     return found + [f"a secret is in {place}" for place in after.leaks]
 
@@ -73,6 +94,26 @@ def _no_loss(before: Before, after: After) -> Iterator[str]:
                 yield f'"{claim[0]}", but {host} lacks {_some(lost)}'
 
 
+def _survivor_is_kept(before: Before, after: After) -> Iterator[str]:
+    if claim := after.says(rf"Plan \w+: (?:reset|make|reseed {_HOSTS} from) (etcd\d)"):
+        for host, keys in after.members.items():
+            if lost := (before.stored.get(claim[1], set()) & before.keys) - keys:
+                yield f"{host} lacks {_some(lost)}, which the survivor {claim[1]} had"
+
+
+def _one_cluster(before: Before, after: After) -> Iterator[str]:
+    """A command that is refused may leave the two clusters that it has found."""
+    if Members(after.members, after.settled).differ and (after.is_done or not before.members.differ):
+        yield f"two clusters take writes: {sorted(after.members)} have different keys"
+    for host in after.inconsistent:
+        yield f"{host} has lost an update or a deletion"
+
+
+def _was_down(before: Before, after: After) -> Iterator[str]:
+    if before.members.keys and after.says("already down"):
+        yield f'"already down", but {sorted(before.members.keys)} took writes'
+
+
 def _no_silent_fall(before: Before, after: After) -> Iterator[str]:
     fallen = [write for write in (*after.writes[before.writes :], *after.later_writes) if write.fell]
     if fallen and not after.says(_WORDS_FOR_A_FALL):
@@ -80,8 +121,13 @@ def _no_silent_fall(before: Before, after: After) -> Iterator[str]:
 
 
 def _every_key_is_kept(before: Before, after: After) -> Iterator[str]:
-    if after.nowhere and not any(word.startswith("--accept-loss") for word in before.words):
-        yield f"neither the cluster nor a disk has {_some(after.nowhere)}"
+    """`--accept-loss N` excuses N revisions of the backups that its refusal named, and `unknown` any number."""
+    accepted = dict(pairwise(before.words)).get("--accept-loss", "0")
+    excused = after.nowhere & before.named
+    if "unknown" not in accepted and len(excused) > int(accepted):
+        excused = set()
+    if lost := after.nowhere - excused:
+        yield f"neither the cluster nor a disk has {_some(lost)}"
 
 
 def _no_downtime(before: Before, after: After) -> Iterator[str]:

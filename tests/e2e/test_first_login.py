@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.lab import systemd
+from tests.e2e.conditions import give_lead, watching
 from tests.e2e.newcomer import Screen, newcomer_fixture  # noqa: F401 - a fixture
 from tests.e2e.scenes import lose_two
 from tests.e2e.tool import ROOT, state_of
@@ -111,18 +112,23 @@ def logins(lab, host):
 
 @NEEDS_SYSTEMD
 def test_the_readmes_command_is_the_whole_job_with_two_machines_off(newcomer, tmp_path):
-    """Only the address is replaced. The password is typed twice, because the first has a typo."""
+    """Only the address is replaced. The password is typed twice, because the first has a typo.
+
+    The survivor was the leader and has a client, so its etcd hangs in its shutdown.
+    """
     lab, _ = newcomer(3, "3.2.21", runtime="docker-systemd")
+    give_lead(lab, ["etcd1"])
     password = secrets.token_hex(12)
     only_passwords(lab, password)
     written = lab.client().fill("/before/", 100)
     assert lab.client().verify(written, "etcd1").whole
     workstation = Workstation(tmp_path / "home", password, lab, typos=["mistyped"])
-    lab.power_off("etcd2", "etcd3")
     [line] = re.findall(r"(?m)^(fleetrecover recover --from \S+)", (ROOT / "README.md").read_text())
     workstation.dead = "node2, node3"
 
-    done = workstation.type(line.replace("10.0.0.11", lab.hosts[0].address))
+    with watching(lab, "etcd1"):
+        lab.power_off("etcd2", "etcd3")
+        done = workstation.type(line.replace("10.0.0.11", lab.hosts[0].address))
     assert (done.code, done.asked) == (10, (HOST_KEYS, LOGIN, LOGIN, DEAD, CONFIRM))
     assert lab.client().verify(written, "etcd1").whole
     assert "fleetrecover recover --dead node3" in commands_in(done.text)

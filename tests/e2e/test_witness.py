@@ -25,6 +25,7 @@ AFTER = claims.After(
     writes=[A, B, C],
     later_writes=[claims.Write("d", "etcd1", 4, 6)],
     members={"etcd1": {"a", "b", "c"}, "etcd2": {"a", "b", "c"}},
+    settled=set(),
     nowhere=set(),
     leaks=[],
 )
@@ -42,6 +43,9 @@ RESTORED = "Data loss: all writes after revision 1 Downtime: etcd is stopped"
         ("Data loss: none", {"members": {"etcd1": {"a", "b"}}}, "such as c"),
         ("(provably complete)", LACKS_B, "etcd2 lacks 1 acknowledged"),
         ("Data loss: possible", LACKS_B, ""),
+        ("Data loss: possible", {**LACKS_B, "settled": {"a", "b"}}, "two clusters"),
+        ("Data loss: possible", {**LACKS_B, "settled": {"a"}}, ""),
+        ("", {"inconsistent": ["etcd2"]}, "etcd2 has lost an update or a deletion"),
         ("", FELL, "the revision fell"),
         ("WARNING: the revision goes back down", FELL, ""),
         ("Data loss: possible", {"nowhere": {"b"}}, "neither the cluster nor a disk"),
@@ -68,8 +72,37 @@ def test_a_claim_is_held_against_what_the_clients_saw(screen, seen, objection):
     assert bool(found) is bool(objection)
 
 
-def test_keys_may_go_with_accept_loss():
-    assert claims.broken(replace(BEFORE, words=("clean", "--accept-loss", "1")), replace(AFTER, nowhere={"b"})) == []
+@pytest.mark.parametrize(
+    ("accepted", "named", "is_excused"),
+    [("2", "ab", True), ("1", "ab", False), ("unknown", "ab", True), ("unknown", "a", False), ("2", "", False)],
+)
+def test_accept_loss_excuses_only_what_its_refusal_named(accepted, named, is_excused):
+    before = replace(BEFORE, words=("clean", "--accept-loss", accepted), named=set(named))
+    assert (claims.broken(before, replace(AFTER, nowhere={"a", "b"})) == []) is is_excused
+
+
+@pytest.mark.parametrize(
+    "plan", ["reset etcd1, then add etcd2.", "reseed etcd1, etcd2 from etcd1.", "make etcd1 a one"]
+)
+@pytest.mark.parametrize(("stored", "objects"), [("ab", True), ("a", False)])
+def test_a_key_that_the_survivor_had_may_not_be_lost(plan, stored, objects):
+    before = replace(BEFORE, stored={"etcd1": set(stored), "etcd2": {"a", "b"}})
+    found = claims.broken(before, replace(AFTER, screen=f"Plan ab12: {plan} Data loss: possible", **LACKS_B))
+    assert ["the survivor etcd1 had" in line for line in found] == [True] * objects
+
+
+@pytest.mark.parametrize(("serving", "objects"), [({"etcd2": {"a"}}, True), ({}, False)])
+def test_a_cluster_that_served_was_not_already_down(serving, objects):
+    before = replace(BEFORE, members=claims.Members(serving, set()))
+    found = claims.broken(before, replace(AFTER, screen="Downtime: none added (the cluster is already down)"))
+    assert ["already down" in line for line in found] == [True] * objects
+
+
+@pytest.mark.parametrize(("code", "objects"), [(12, False), (0, True)])
+def test_only_a_refusal_may_leave_the_two_clusters_that_it_found(code, objects):
+    split = claims.Members(LACKS_B["members"], {"a", "b"})
+    after = replace(AFTER, code=code, members=split.keys, settled=split.settled)
+    assert bool(claims.broken(replace(BEFORE, members=split), after)) is objects
 
 
 def test_a_secret_is_found_in_every_spelling():
@@ -106,6 +139,8 @@ def test_the_witness_sees_planted_faults_on_a_real_cluster(fleet, tmp_path):
     with Witness(lab, secrets=("hunter2-hunter2",), desk=tmp_path) as seen:
         said = objection("Revision: raised by 1,000,000 Downtime: none added", lambda: None)
         assert "but the revision is" in said
+        said = objection("Downtime: none added (the cluster is already down)", lambda: None)
+        assert "took writes" in said
         said = objection("Data loss: none", delete_keys)
         assert "lacks" in said and "neither the cluster nor a disk" in said
         said = objection("", lambda: (tmp_path / "journal").write_text("hunter2-hunter2"))

@@ -4,6 +4,7 @@
         ...  # an outage; call `witness.loses_disks` before a disk is wiped
         ran = witness.run(tool, "recover", "--yes", lab.name)
 
+Each write is a transaction that creates a key, updates another and deletes older ones, and the history is compacted meanwhile.
 It uses none of the code that decides. It speaks to etcd's HTTP gateway, and searches the hosts' files for its keys as bytes.
 `tests/e2e/claims.py` has the rules.
 """
@@ -18,9 +19,10 @@ import ssl
 import threading
 import time
 from base64 import b64decode, b64encode
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
-from itertools import count
+from itertools import compress, count
 from pathlib import Path
 
 from fleetrecover.lab import Lab
@@ -30,6 +32,8 @@ from tests.e2e.tool import Ran, Tool
 
 PREFIX = "/witness/"
 _KEY = re.compile(rb"/witness/\d{8}")
+_LATEST, _SCRATCH = "/churn/latest", "/churn/scratch/"
+_WRITES_A_COMPACTION = 100
 WRITES_A_SECOND = 5
 """Through all members together."""
 PATIENCE = 120.0
@@ -61,13 +65,32 @@ class Gateway:
             self._login = {"Authorization": token}
         return self._post(path, body, self._timeout)
 
-    def put(self, key: str, value: str) -> int:
-        """Return the acknowledged revision."""
-        return int(self.ask("kv/put", key=_encoded(key), value=_encoded(value))["header"]["revision"])
+    def open_stream(self, path: str, **body) -> None:
+        """Send a request whose answer never ends, and read only its head."""
+        self._http.request("POST", f"{self._api}/{path}", json.dumps(body))
+        self._stream = self._http.getresponse()
+        assert self._stream.status == 200
+
+    def write(self, key: str, value: str) -> int:
+        """Create a key, and update and delete the others that go with it. Return the acknowledged revision."""
+        number = key.removeprefix(PREFIX)
+        puts = {key: value, _LATEST: number, _SCRATCH + number: value}
+        requests = [{"request_put": {"key": _encoded(name), "value": _encoded(text)}} for name, text in puts.items()]
+        requests.append({"request_delete_range": {"key": _encoded(_SCRATCH), "range_end": _encoded(_SCRATCH + number)}})
+        return int(self.ask("kv/txn", success=requests)["header"]["revision"])
+
+    def contents(self) -> tuple[set[str], bool]:
+        """Return the created keys, and whether the updates and deletions of exactly those writes are in effect."""
+        ranges = [{"request_range": span(prefix)} for prefix in (PREFIX, "/churn/")]
+        answers = self.ask("kv/txn", success=ranges)["responses"]
+        created, churned = (each["response_range"].get("kvs", []) for each in answers)
+        keys = [_decoded(each["key"]) for each in sorted(created, key=lambda each: int(each["mod_revision"]))]
+        found = {_decoded(each["key"]): _decoded(each["value"]) for each in churned}
+        return set(keys), (found.pop(_LATEST, ""), set(found)) == _churn_after(keys)
 
     def read(self, prefix: str) -> dict[str, str]:
         found = self.ask("kv/range", **span(prefix)).get("kvs", [])
-        return {b64decode(each["key"]).decode(): b64decode(each["value"]).decode() for each in found}
+        return {_decoded(each["key"]): _decoded(each["value"]) for each in found}
 
     def close(self) -> None:
         self._http.close()
@@ -92,6 +115,19 @@ def _encoded(text: str) -> str:
     return b64encode(text.encode()).decode()
 
 
+def _decoded(text: str) -> str:
+    return b64decode(text).decode()
+
+
+def _churn_after(keys: list[str]) -> tuple[str, set[str]]:
+    """Return the updated value and the keys that are not deleted, after these writes in this order."""
+    number, scratch = "", set()
+    for key in keys:
+        number = key.removeprefix(PREFIX)
+        scratch = {each for each in scratch if each > _SCRATCH + number} | {_SCRATCH + number}
+    return number, scratch
+
+
 def span(prefix: str) -> dict[str, str]:
     """Return the fields of a request for all keys with a prefix."""
     return {"key": _encoded(prefix), "range_end": _encoded(prefix[:-1] + chr(ord(prefix[-1]) + 1))}
@@ -110,6 +146,8 @@ class Witness:
         self.writes: list[claims.Write] = []
         self.outside: set[str] = set()  # acknowledged, and known to have left the cluster; a disk must still have them
         self.given_up: set[str] = set()  # destroyed by the test, or deleted with --accept-loss
+        self.aliases: dict[str, str] = {}  # the lab's names for the hosts of an inventory that calls them otherwise
+        self._refusal = ""  # the screen of the last command, if it was refused
         self._highest = 0
         self._numbers = count()
         self._lock = threading.Lock()
@@ -163,37 +201,53 @@ class Witness:
                     self._write(gateway, host)
 
     def _write(self, gateway: Gateway, host: str) -> None:
-        key, highest = f"{PREFIX}{next(self._numbers):08d}", self._highest
-        revision = gateway.put(key, host)
+        number, highest = next(self._numbers), self._highest
+        key = f"{PREFIX}{number:08d}"
+        revision = gateway.write(key, host)
         with self._lock:
             fell = revision <= highest
             self._highest = revision if fell else max(revision, self._highest)
             self.writes.append(claims.Write(key, host, revision, time.monotonic(), fell))
+            compacts = len(self.writes) % _WRITES_A_COMPACTION == 0
+        if compacts:
+            with suppress(Unavailable):
+                gateway.ask("kv/compaction", revision=revision)
 
     # --- what the members and the disks have ---
 
     def members(self) -> dict[str, set[str]]:
         """Return the members that commit a write now, each with its keys."""
-        with ThreadPoolExecutor(len(self.hosts)) as pool:
-            found = dict(zip(self.hosts, pool.map(self._keys_after_write, self.hosts), strict=True))
-        return {host: keys for host, keys in found.items() if keys is not None}
+        return self._look().keys
 
-    def _keys_after_write(self, host: str) -> set[str] | None:
-        if not self.lab.host(host).running:
-            return None
-        # The first write may be dropped in an election. The second comes after it.
-        for _ in range(2):
+    def _look(self) -> claims.Members:
+        """Write through every member, and only then read them all: members of one cluster have each other's writes."""
+        with ThreadPoolExecutor(len(self.hosts)) as pool:
+            committed = list(
+                pool.map(lambda host: self._try(host, lambda etcd: self._write(etcd, host) or True), self.hosts)
+            )
+            serving, settled = list(compress(self.hosts, committed)), self.acknowledged
+            read = pool.map(lambda host: self._try(host, Gateway.contents), serving)
+            found = {host: contents for host, contents in zip(serving, read, strict=True) if contents is not None}
+        keys = {host: keys for host, (keys, _) in found.items()}
+        return claims.Members(keys, settled, inconsistent=[host for host, (_, fits) in found.items() if not fits])
+
+    def _try(self, host: str, request):
+        """Return what a request gives, or None. The first may be dropped in an election, and the second comes after it."""
+        for _ in range(2 if self.lab.host(host).running else 0):
             with self.connect(host, 2 * self.election) as gateway, suppress(Unavailable):
-                self._write(gateway, host)
-                return set(gateway.read(PREFIX))
+                return request(gateway)
         return None
 
     def keys_on_disk(self, host: str, *, only_backups: bool = False) -> set[str]:
         """Return the keys in a host's databases and WALs, whether it is on or off."""
+        return self._keys_in_files(host, lambda run: bool(run) or not only_backups)
+
+    def _keys_in_files(self, host: str, wanted: Callable[[str], bool]) -> set[str]:
+        """`wanted` gets the run whose backup a file is in, or "" for the data in place."""
         found: set[bytes] = set()
         for path in self.lab.host(host).path("/var/lib").glob("etcd*/**/*"):
-            is_backup = any("fleetrecover" in part for part in path.relative_to(self.lab.directory).parts)
-            if (path.name == "db" or path.suffix == ".wal") and (is_backup or not only_backups):
+            backup = re.search(r"fleetrecover/([^/]+)", str(path.relative_to(self.lab.directory)))
+            if (path.name == "db" or path.suffix == ".wal") and wanted(backup[1] if backup else ""):
                 with suppress(FileNotFoundError):  # a running etcd has purged it
                     found.update(_keys_in(path))
         return {key.decode() for key in found}
@@ -218,16 +272,27 @@ class Witness:
         print(f"\n$ fleetrecover {shlex.join(words)}", flush=True)
         acknowledged = self.acknowledged
         is_serving = bool(self.writes) and time.monotonic() - self.writes[-1].at < self.election
-        if is_serving and (members := self.members()):  # what the cluster has lost already is not the command's loss
-            self.outside = acknowledged - set.union(*members.values())
-        return claims.Before(words, time.monotonic(), len(self.writes), acknowledged - self.outside)
+        members = self._look() if is_serving else claims.Members({}, set())
+        if members.keys:  # what the cluster has lost already is not the command's loss
+            self.outside = acknowledged - set.union(*members.keys.values())
+        stored, named = {}, set()
+        for host in self.hosts:
+            if words[0] == "recover":
+                stored[host] = self._keys_in_files(host, lambda run: not run)
+            if "--accept-loss" in words:
+                named |= self._keys_in_files(host, lambda run: bool(run) and run in self._refusal)
+        keys = acknowledged - self.outside
+        return claims.Before(
+            words, time.monotonic(), len(self.writes), keys, members=members, stored=stored, named=named
+        )
 
     def judge(self, before: claims.Before, ran: Ran) -> None:
         ended, screen = time.monotonic(), ran.err + ran.out
         print(f"{screen}[exit {ran.code}, {ended - before.at:.0f} s]", flush=True)
         writes = list(self.writes)
         acknowledged = {write.key for write in writes}
-        members = self.members()
+        seen = self._look()
+        members = seen.keys
         in_cluster = set.intersection(*members.values()) if members else set()
         nowhere = acknowledged - in_cluster - self.given_up
         for host in self.hosts:
@@ -235,18 +300,21 @@ class Witness:
                 nowhere -= self.keys_on_disk(host, only_backups=host in members)
         after = claims.After(
             code=ran.code,
-            screen=" ".join(screen.split()),
+            screen=" ".join(re.sub(r"[\w-]+", lambda word: self.aliases.get(word[0], word[0]), screen).split()),
             at=ended,
             election=self.election,
             writes=writes,
             later_writes=self.writes[len(writes) :],
             members=members,
+            settled=seen.settled,
+            inconsistent=seen.inconsistent,
             nowhere=nowhere,
             leaks=self._leaks(screen),
         )
         broken = claims.broken(before, after)
         assert not broken, "\n".join([f"the witness objects to `fleetrecover {shlex.join(before.words)}`:", *broken])
         self.given_up |= nowhere
+        self._refusal = screen if ran.code == 20 else ""
         if members:
             self.outside = acknowledged - in_cluster
 
