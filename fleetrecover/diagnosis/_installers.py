@@ -120,8 +120,8 @@ def kubeadm_steps(first: Survey, node: NodeFacts, last: Survey) -> str:
     if any(member.host == node.name and member.name for member in members):  # kubeadm needs every member healthy
         return suggest("`{recover}` removes its old member, and prints the steps of `kubeadm join --control-plane`")
     return _(
-        "run `{prepare}`, which prints a certificate KEY and a join command. Run that command as root on {node}, with "
-        "`{options}` added",
+        "wait until Kubernetes shows its old Node as NotReady. Then run `{prepare}`, which prints a certificate KEY and a "
+        "join command. Run that command as root on {node}, with `{options}` added",
         prepare=OnHost(first.fleet, contact.host, manual.kubeadm_prepare_join()),
         node=node.name,
         options=manual.kubeadm_join_options(peer_address(first, members, node)),

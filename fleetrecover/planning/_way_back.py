@@ -23,6 +23,11 @@ def way_back(
     `second_cluster` are the hosts that could form a quorum of their own. `installer` offers the installer's way.
     """
     steps = [*first, *_bring_back(absent, recover, one_by_one=bool(second_cluster))]
+    if second_cluster and len(absent) > 1:
+        title = _(
+            "Left to do, one host at a time, or {hosts} can form a second cluster:", hosts=", ".join(second_cluster)
+        )
+        return paragraphs([numbered(title, steps), installer])
     return paragraphs(
         [
             _("{sentence}.", sentence=second_cluster_warning(second_cluster)) if second_cluster else "",

@@ -187,7 +187,9 @@ def kubeadm_renew_kubelet(config: str, node: str, address: str) -> str:
 
 def kubeadm_prepare_join() -> str:
     """Have kubeadm upload the control plane's certificates, and print their key and a join command with a new token."""
-    return _all("kubeadm init phase upload-certs --upload-certs", "kubeadm token create --print-join-command")
+    # Without a configuration, this phase looks up the latest release, and fails on a host without a default route.
+    upload = "kubeadm config print init-defaults | kubeadm init phase upload-certs --upload-certs --config /dev/stdin"
+    return _all(upload, "kubeadm token create --print-join-command")
 
 
 def kubeadm_join_options(address: str) -> str:

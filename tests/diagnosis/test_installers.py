@@ -94,7 +94,7 @@ def test_a_host_whose_member_was_removed_gets_the_name_that_rke_knows(initial, n
 def test_a_reinstalled_kubeadm_host_is_left_to_kubeadm_join():
     seen = of_kubeadm(serving(is_control_plane=True), blank(2, launcher=Launcher("kubelet", "failing")), off(3))
     screen = last_screen(seen, unable=["etcd2"])
-    assert "upload-certs --upload-certs && kubeadm token create --print-join-command" in screen
+    assert "upload-certs --upload-certs" in screen and "kubeadm token create --print-join-command" in screen
     assert "--control-plane --certificate-key KEY --apiserver-advertise-address 10.0.0.2" in screen
     assert "fix that error" not in screen
 

@@ -201,7 +201,7 @@ def test_a_cluster_with_a_dead_member_names_it_and_the_next_command() -> None:
         "Left to do: (1) bring back n3 (an empty disk is fine), then run `fleetrecover recover`."
     )
     assert reduced_cluster_advice(("etcd2", "etcd3"), 3).startswith(
-        "The cluster is available on only one member. etcd2, etcd3 can form a second cluster"
+        "The cluster is available on only one member. Left to do, one host at a time, or etcd2, etcd3 can form"
     )
 
 
