@@ -33,7 +33,9 @@ from tests.e2e.tool import Ran, Tool
 PREFIX = "/witness/"
 _KEY = re.compile(rb"/witness/\d{8}")
 _LATEST, _SCRATCH = "/churn/latest", "/churn/scratch/"
-_WRITES_A_COMPACTION = 100
+_WRITES_A_COMPACTION = 50
+_KEPT_WRITES = 300
+"""A compaction keeps the history of the last minute. An API server keeps that of five."""
 WRITES_A_SECOND = 5
 """Through all members together."""
 PATIENCE = 120.0
@@ -208,10 +210,11 @@ class Witness:
             fell = revision <= highest
             self._highest = revision if fell else max(revision, self._highest)
             self.writes.append(claims.Write(key, host, revision, time.monotonic(), fell))
-            compacts = len(self.writes) % _WRITES_A_COMPACTION == 0
+            compacts = len(self.writes) % _WRITES_A_COMPACTION == 1
+            oldest_kept = self.writes[-_KEPT_WRITES:][0].revision
         if compacts:
-            with suppress(Unavailable):
-                gateway.ask("kv/compaction", revision=revision)
+            with suppress(Unavailable):  # a bump or an undo has taken that revision away
+                gateway.ask("kv/compaction", revision=oldest_kept)
 
     # --- what the members and the disks have ---
 
