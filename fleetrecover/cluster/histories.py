@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 
 from fleetrecover.cluster.bumps import rewound
 from fleetrecover.cluster.instances import own_container
-from fleetrecover.cluster.lineage import reset_kept_all_writes, reset_that_lost_writes
+from fleetrecover.cluster.lineage import ForkPoint, rebootstrapped_since, reset_kept_all_writes, reset_that_lost_writes
 from fleetrecover.cluster.members import addresses_of, host_of_url, own_id
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.replica import (
@@ -189,6 +189,24 @@ def ahead_of_cluster(survey: Survey, spare: Collection[str] = ()) -> tuple[NodeF
         and not reset_kept_all_writes(survey, node)
         and _has_more(survey, node, live)
     )
+
+
+def recoveries_that_lost(survey: Survey, nodes: Sequence[NodeFacts]) -> dict[str, ForkPoint]:
+    """Return, by host, the recovery of the serving cluster that went on without that member's last writes.
+
+    It is empty unless a record explains each of the nodes in that way: a cluster that began on wiped disks has none.
+    """
+    live = History(serving_nodes(survey))
+    members = frozenset(member.id for each in live.nodes for member in each.members or ())
+    if not members or live.empty or rebootstrapped_since(survey):
+        return {}
+    forks = {}
+    for node in nodes:
+        fork = None if node.healthy or read_from_backup(node) else reset_that_lost_writes(survey, node, members)
+        if fork is None or not fork.last or fork.cluster != live.cluster:
+            return {}
+        forks[node.name] = fork
+    return forks
 
 
 def best_disk(survey: Survey) -> NodeFacts | None:

@@ -117,6 +117,16 @@ class Request:
         """Return whether the request may have written that row."""
         return any(each.made(row) for each in self.operations)
 
+    def may_delete(self, keys: Set[bytes]) -> set[bytes]:
+        """Return those of the keys that the request may delete: at once, or by giving them a lease."""
+        found = set()
+        for each in self.operations:
+            if each.span is not None:
+                found |= {key for key in keys if _within(key, each.span)}
+            elif each.key is not None and each.key in keys and (each.digest is None or each.lease):
+                found.add(each.key)
+        return found
+
     def changes(self, keys: Mapping[bytes, KeyVersion]) -> bool:
         """Return whether the request certainly changes a database with these keys, unless etcd rejects it."""
         holds = all(_numbers(keys.get(key))[target] == expected for key, target, expected in self.conditions)

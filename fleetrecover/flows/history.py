@@ -34,6 +34,7 @@ from fleetrecover.etcd.rewind import write_database, write_snapshot
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Transport
+from fleetrecover.planning._lost_writes import LostWrites
 from fleetrecover.snapshots.archive import base_name
 from fleetrecover.snapshots.bucket import BucketStore
 from fleetrecover.snapshots.catalogue import AHEAD, SnapshotRow
@@ -45,6 +46,7 @@ from fleetrecover.snapshots.transfer import Obtained, Progress, look_inside, sha
 from fleetrecover.snapshots.wal_copy import WalCopier, WalCopy
 from fleetrecover.survey.live import RunningMember
 from fleetrecover.util.moments import Moment, zoned
+from fleetrecover.util.run_names import short_id
 from fleetrecover.util.signals import scratch
 from fleetrecover.util.text import version_numbers
 
@@ -58,7 +60,8 @@ class OpenHistory:
     """A history and its origin. `snapshot` is empty if none was needed, and `member` if no WAL or live database was.
 
     `unpaired` has the reason against each snapshot that would have reached further back, oldest first. `failure` says why
-    a part that should be within reach could not be read. `taken` has the times of the snapshots.
+    a part that should be within reach could not be read. `taken` has the times of the snapshots. `lost` is set if
+    `snapshot` names the backup of a member that missed a recovery.
     """
 
     keys: KeyHistory
@@ -68,6 +71,7 @@ class OpenHistory:
     unpaired: Mapping[str, str] = field(default_factory=dict)
     failure: str = ""
     taken: Mapping[str, datetime] = field(default_factory=dict, kw_only=True)
+    lost: LostWrites | None = field(default=None, kw_only=True)
 
     @cached_property
     def _renewals(self) -> list[Renewal]:
@@ -106,6 +110,8 @@ class OpenHistory:
     @property
     def source(self) -> str:
         """Where the history comes from, for a person."""
+        if self.lost is not None:
+            return _("the writes in {backup} that run {run} lacks", backup=self.snapshot, run=short_id(self.lost.run))
         wal = _("the WAL of {member}", member=self.member)
         if self.replayed and self.snapshot:
             return _("snapshot {name} and {wal}", name=self.snapshot, wal=wal)
@@ -223,7 +229,7 @@ class HistoryReader:
     def alone(self, file: Obtained) -> OpenHistory:
         """Return the revisions that a snapshot has itself."""
         with file.path.open("rb") as opened:
-            return OpenHistory(self._load(opened, file.name), base_name(file.name))
+            return OpenHistory(self.load(opened, file.name), base_name(file.name))
 
     def rewind(self, file: Obtained, moment: Moment) -> tuple[Obtained, OpenHistory]:
         """Replace a fetched snapshot with the database of a moment in its history. Raises Refused."""
@@ -308,7 +314,8 @@ class HistoryReader:
 
         return count
 
-    def _load(self, file: IO[bytes], name: str) -> KeyHistory:
+    def load(self, file: IO[bytes], name: str) -> KeyHistory:
+        """Return the revisions of a database. Raises FormatError."""
         size = file.seek(0, io.SEEK_END)
         read = snapshot.reader(file)
         count = self._counter(_("reading the keys"))
@@ -325,7 +332,7 @@ class HistoryReader:
     def _empty(self) -> KeyHistory:
         file = io.BytesIO()
         write_database(file, {b"key": (), b"meta": ()})
-        return self._load(file, "")
+        return self.load(file, "")
 
     def _paired(self, row: SnapshotRow, copy: WalCopy) -> OpenHistory:
         fleet = self.survey.fleet
@@ -354,7 +361,7 @@ class HistoryReader:
         node = source_of(self.survey)
         self.events.note(_("reading the revisions that {node} has not compacted", node=node.name))
         with scratch() as directory, self._take_snapshot(node, directory).open("rb") as file:
-            return OpenHistory(self._load(file, node.name), member=node.name)
+            return OpenHistory(self.load(file, node.name), member=node.name)
 
     def _replayed(self, history: KeyHistory, name: str, copy: WalCopy) -> OpenHistory:
         """Replay the WAL, and compare the result with the member's keys. Raises FormatError if they differ."""

@@ -1,7 +1,8 @@
 """List what a restore, an undo or a `--survivor` gives up, by comparing the keys of two databases. Read only.
 
 A WAL entry is a request whose comparison may have failed, so only databases are read: a running member through etcdctl,
-without values, and a stopped one from a temporary copy of its file. The keys are compared in SQLite on disk.
+without values, and a stopped one from a temporary copy of its file. The keys are compared in SQLite on disk. The writes of a
+member that missed a recovery come from `_lost_writes`.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from itertools import islice
 from pathlib import Path
 
 from fleetrecover import bounds
-from fleetrecover.cluster.histories import best_disk
+from fleetrecover.cluster.histories import ahead_of_cluster, best_disk
 from fleetrecover.cluster.lineage import is_original
 from fleetrecover.cluster.losses import Effect, Losses, summarize
 from fleetrecover.cluster.replica import Replica, have_diverged
@@ -23,6 +24,7 @@ from fleetrecover.commands import snapshots as commands
 from fleetrecover.errors import FleetRecoverError, FormatError
 from fleetrecover.etcd import bbolt, snapshot
 from fleetrecover.facts import Hashes, NodeFacts, Survey
+from fleetrecover.flows._lost_writes import lost_in_place
 from fleetrecover.language import _, counted, ngettext
 from fleetrecover.model import Transport
 from fleetrecover.snapshots.transfer import fetch
@@ -109,6 +111,9 @@ def losses_of_choice(
     if survivor is None:
         return None
     chosen = survey.node(survivor)
+    returned = [node.name for node in ahead_of_cluster(survey)] if chosen.healthy else []
+    if (lost := lost_in_place(survey, transport, returned)) is not None:
+        return lost.losses(survivor)
     ahead = {*choice.beyond, *(choice.ranking if choice.loses else ())} if choice is not None else set()
 
     def is_given_up(node: NodeFacts) -> bool:

@@ -25,6 +25,7 @@ from fleetrecover.diagnosis.rules.reachability import UNACCOUNTED, refuse_living
 from fleetrecover.errors import InputError, Refused, Undetermined
 from fleetrecover.facts import Survey, WorkDir
 from fleetrecover.flows._journaled import with_removals
+from fleetrecover.flows._lost_writes import with_lost_keys
 from fleetrecover.flows.new_hosts import (
     DefinitionFinder,
     places_like,
@@ -82,7 +83,7 @@ def look(
     with unless_held(means, survey):
         diagnosis = diagnose(survey, wish)
         if run is None:
-            diagnosis = with_snapshots(means, survey, diagnosis)
+            diagnosis = with_lost_keys(survey, means.transport, with_snapshots(means, survey, diagnosis))
         try:
             refuse(diagnosis)
         except Undetermined as refusal:

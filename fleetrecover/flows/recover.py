@@ -13,7 +13,7 @@ from fleetrecover._compat import keep_old_names
 from fleetrecover.cluster.histories import highest_revision
 from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.members import quorum
-from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.hosts import obstacle
 from fleetrecover.errors import (
@@ -28,11 +28,13 @@ from fleetrecover.errors import (
 )
 from fleetrecover.facts import Survey
 from fleetrecover.flows._locks import with_leased_keys
+from fleetrecover.flows._lost_writes import ways_to_undelete
 from fleetrecover.flows.losses import losses_of_choice
 from fleetrecover.flows.observe import RecoverEnvironment, concluded, look, look_after_stop
 from fleetrecover.flows.recover_run import RecoveryRun
 from fleetrecover.flows.session import Environment, Flow, NothingToDo, Observation, RunHandle, carry_out, hold_nodes
 from fleetrecover.language import _, joined
+from fleetrecover.language.message import paragraphs
 from fleetrecover.planning.conclusion import (
     LEFT_OUT,
     Conclusion,
@@ -145,6 +147,10 @@ class _Recover(Flow[Planned, RecoveryReport]):
         diagnosis, plan = seen.plan
         run = RecoveryRun(self.env, self.options, grip, exact=self.saved is not None)
         report = run.execute(seen.survey, diagnosis, plan)
+        if plan.remedy is not Remedy.RESET and (plan.given_up or plan.resumed) and report.outcome == "recovered":
+            report = replace(
+                report, next=paragraphs([*ways_to_undelete(seen.survey, self.env.transport, plan.run), report.next])
+            )
         return replace(report, losses=seen.losses or run.losses, loss_window=diagnosis.loss_window(seen.survey))
 
     def ended(self, result: RecoveryReport) -> Mapping[str, Any]:

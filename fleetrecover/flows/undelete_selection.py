@@ -17,6 +17,7 @@ from fleetrecover.errors import Refused
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.flows.history import OpenHistory
 from fleetrecover.language import _, joined
+from fleetrecover.planning._lost_writes import LostWrites, lost_cautions
 from fleetrecover.planning.history_listing import to_include
 from fleetrecover.planning.undelete import (
     UndeletePlan,
@@ -92,6 +93,8 @@ class Selection:
 
 def select(history: OpenHistory, options: UndeleteOptions, cluster: RunningCluster) -> Selection:
     """Resolve the options. Raises UsageError, or Refused if one of them matches nothing."""
+    if history.lost is not None:
+        return _select_lost(history, history.lost, options, cluster)
     # Newest first: of an object that was deleted twice, the one from before all the rows comes back.
     rows = [_row(history, revision) for revision in sorted(options.deletions, reverse=True)]
     parts = []
@@ -109,6 +112,32 @@ def select(history: OpenHistory, options: UndeleteOptions, cluster: RunningClust
             raise Refused(problem, hint=_LISTS)
         parts += matching
     return Selection(parts, [_included(history, name) for name in options.include])
+
+
+def _select_lost(
+    history: OpenHistory, lost: LostWrites, options: UndeleteOptions, cluster: RunningCluster
+) -> Selection:
+    """Select among the keys of the lost writes. Those that they only changed count if they are named, or with --replace."""
+    keys = {*lost.missing, *lost.present}
+    if options.wanted == Wanted():
+        keys.update(lost.changed if options.replace else ())
+        revision = history.revision_at(options.at, _LISTS) if options.at else history.keys.last
+        return Selection(
+            [(Wanted(keys=frozenset(keys)), revision)], [_included(history, each) for each in options.include]
+        )
+    keys.update(lost.changed)
+    named = select(replace(history, lost=None), options, cluster)
+    parts = [(replace(each, keys=frozenset(keys & (each.keys or keys))), at) for each, at in named.parts]
+    return replace(named, parts=parts)
+
+
+def with_keys_left(plan: UndeletePlan, history: OpenHistory) -> UndeletePlan:
+    """List what the lost writes of a backup did besides, and what therefore stays as it is."""
+    if history.lost is None:
+        return plan
+    accounted_for = plan.accounted_for
+    unchanged = [key for key in history.lost.changed if key not in accounted_for]
+    return replace(plan, cautions=(*plan.cautions, *lost_cautions(history.lost, unchanged)))
 
 
 def with_rest_of_rows(
@@ -200,9 +229,6 @@ def revision_in_snapshot(snapshot: OpenHistory, moment: Moment | None) -> int | 
             return None
         revision = keys.last if moment.time.timestamp() > ended + _SLOW_TICK else snapshot.since(moment)
     return min(revision, keys.last) if revision >= keys.first else None
-
-
-_in_snapshot = revision_in_snapshot
 
 
 def has_lost_keys(

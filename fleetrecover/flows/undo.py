@@ -31,6 +31,7 @@ from fleetrecover.errors import (
     Unreachable,
 )
 from fleetrecover.facts import RESTORE, Survey
+from fleetrecover.flows._lost_writes import naming_lost_keys
 from fleetrecover.flows.losses import losses_of_undo
 from fleetrecover.flows.session import Environment, Flow, NothingToDo, Observation, RunHandle, carry_out, unless_held
 from fleetrecover.language import _, formatted, joined
@@ -369,7 +370,8 @@ def _look_to_clean(env: UndoEnvironment, wanted: str, accepted: AcceptedLoss) ->
                 hint=_("see `fleetrecover verify`"),
             )
         survey = look_at_kept(survey, env.transport, run)
-        check_kept(survey, run, accepted)
+        with naming_lost_keys(survey, env.transport, [run]):
+            check_kept(survey, run, accepted)
         return survey, run, plan
 
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.lineage import ahead_of_serving
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.runs import kind_of, run_of, runs_of
+from fleetrecover.cluster.runs import can_undo, kind_of, run_of, runs_of
 from fleetrecover.diagnosis.data_advice import way_back
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Survey
@@ -71,7 +71,8 @@ def check_kept(survey: Survey, run: str, accepted: AcceptedLoss) -> None:
         loss = AcceptedLoss(found.count, bool(found.unknown or found.v2_hosts)).argument
         # What a run or its undo took out of service was given up on purpose, and must not replace the live cluster.
         original = ahead_of_serving(survey, run, originals_only=True)
-        back = formatted("; {}", way_back(survey, run, original)) if original.count == found.count else ""
+        offers_back = original.count == found.count and can_undo(survey, run)
+        back = formatted("; {}", way_back(survey, run, original)) if offers_back else ""
         raise Refused(
             _(
                 "{location} is {details} ahead of the live cluster, and deleting it would lose those writes "

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from rich.console import Console
 
 from fleetrecover.cluster.declared_dead import ssh_responds
+from fleetrecover.cluster.histories import recoveries_that_lost
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
@@ -67,8 +68,7 @@ def _reason(survey: Survey, diagnosis: Diagnosis) -> str:
     voters = diagnosis.voters
     responding = sum(1 for voter in voters if voter.host and ssh_responds(survey.node(voter.host)))
     with_data = sum(1 for voter in voters if voter.host and _has_data(survey.node(voter.host), diagnosis))
-    is_split = diagnosis.cause is not None and bool(diagnosis.cause.sides)
-    reason = reason_for_verdict(diagnosis) or (_("split brain") if is_split else "")
+    reason = reason_for_verdict(diagnosis) or _conflict(survey, diagnosis)
     needs_reset = diagnosis.remedy is Remedy.RESET and diagnosis.open_run is None
     # A voter without a host in the inventory was not asked.
     too_few_respond = all(voter.host for voter in voters) and responding < diagnosis.quorum
@@ -91,6 +91,15 @@ def _reason(survey: Survey, diagnosis: Diagnosis) -> str:
             quorum=diagnosis.quorum,
         )
     return reason
+
+
+def _conflict(survey: Survey, diagnosis: Diagnosis) -> str:
+    """Name the conflict between two sides that blocks the recovery; empty if there is none."""
+    if diagnosis.cause is None or not diagnosis.cause.sides:
+        return ""
+    if recoveries_that_lost(survey, [survey.node(name) for name in diagnosis.cause.sides[-1]]):
+        return _("lost writes have returned")
+    return _("split brain")
 
 
 def reason_for_verdict(diagnosis: Diagnosis) -> str:

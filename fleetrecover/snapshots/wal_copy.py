@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import posixpath
 import sqlite3
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass
 from itertools import islice
@@ -106,6 +106,16 @@ class WalCopier:
             )
         return best
 
+    def stopped(self, node: NodeFacts, files: Sequence[probes.WalFile]) -> tuple[Path, UnbrokenLog]:
+        """Copy the database and the WAL among the files of a member that does not run. Raises FormatError, RemoteError."""
+        database = _database_among(files, node)
+        if database.size > bounds.COMPARED_DATABASE:
+            reason = _("it is larger than {compared_database} GiB", compared_database=bounds.COMPARED_DATABASE >> 30)
+            raise FormatError(reason, source=f"{node.name}:{database.path}")
+        copy = self.directory / "db"
+        fetch(node.host, self.transport, database.path, database.size + _GROWTH, "", copy, self.progress)
+        return copy, unbroken_log(self._download(node, _segments_among(files), self.directory))
+
     def _ranked(self, failures: list[str]) -> list[tuple[int, NodeFacts]]:
         ranked = []
         for node in self.survey.healthy or self.survey.nodes:
@@ -126,19 +136,13 @@ class WalCopier:
         return -read_remote_db(NodeReader(node.host, self.transport), self._database_file(node)).consistent_index
 
     def _database_file(self, node: NodeFacts) -> probes.WalFile:
-        for file in wal_files(node, self.transport):
-            if file.path.endswith("/snap/db"):
-                return file
-        raise FormatError(_("database is missing"), source=node.name)
+        return _database_among(wal_files(node, self.transport), node)
 
     def _copy(self, node: NodeFacts) -> WalCopy:
         folder = self.directory / str(self.survey.nodes.index(node))
         folder.mkdir()
         keys = self._keys(node, folder)  # first, so that the WAL has every write behind them
-        segments = [each for each in wal_files(node, self.transport) if wal.parse_name(posixpath.basename(each.path))]
-        segments = sorted(segments, key=lambda each: each.path)[-bounds.LOG_SEGMENTS :]
-        if not segments:
-            raise FormatError(_("no WAL there"))
+        segments = _segments_among(wal_files(node, self.transport))
         self.events.note(_("copying the WAL of {node}", node=node.name))
         created, __ = NodeReader(node.host, self.transport).read(file_times(segments[0].path))
         log = unbroken_log(self._download(node, segments, folder))
@@ -192,6 +196,20 @@ class WalCopier:
             db = bbolt.read_facts(read, attempts=1)
             listing = _write_listing(folder, bbolt.key_revisions(read))
         return MemberKeys(db.revision, db.consistent_index, db.cluster_version, listing, copy)
+
+
+def _database_among(files: Iterable[probes.WalFile], node: NodeFacts) -> probes.WalFile:
+    for file in files:
+        if file.path.endswith("/snap/db"):
+            return file
+    raise FormatError(_("database is missing"), source=node.name)
+
+
+def _segments_among(files: Iterable[probes.WalFile]) -> list[probes.WalFile]:
+    segments = [each for each in files if wal.parse_name(posixpath.basename(each.path))]
+    if not segments:
+        raise FormatError(_("no WAL there"))
+    return sorted(segments, key=lambda each: each.path)[-bounds.LOG_SEGMENTS :]
 
 
 def _write_listing(folder: Path, keys: Iterable[tuple[bytes, int | None]]) -> Path:

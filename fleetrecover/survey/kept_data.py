@@ -202,12 +202,15 @@ def _parts(run_dir: RunDir) -> list[str]:
 def _read_all(reader: NodeReader, run_dir: RunDir, serving: Collection[int]) -> Iterator[tuple[KeptData, Writes]]:
     """Yield each of the run's backups on a node, with its latest writes if it belongs to a live cluster."""
     for path in _parts(run_dir):
-        member = posixpath.join(path, "member")
-        files = reader.read(
-            evidence.kept_files(member, posixpath.join(run_dir.path, f"wal-of-{posixpath.basename(path)}"))
-        )
+        files = backup_files(reader, run_dir, path)
         if files and not _never_begun(reader, files):  # a directory without etcd's files holds no data
             yield _read(reader, path, files, serving)
+
+
+def backup_files(reader: NodeReader, run_dir: RunDir, path: str) -> Sequence[probes.WalFile]:
+    """List etcd's files in one of a run's backups."""
+    wal_link = posixpath.join(run_dir.path, f"wal-of-{posixpath.basename(path)}")
+    return reader.read(evidence.kept_files(posixpath.join(path, "member"), wal_link)) or ()
 
 
 def _database(files: Sequence[probes.WalFile]) -> probes.WalFile | None:

@@ -29,6 +29,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.histories import ahead_of_cluster_finding, two_clusters, two_histories
 from fleetrecover.etcd.log import Log, V2Left
 from fleetrecover.facts import NodeFacts, Proof, Restored, RunDir, RunManifest
+from tests.cluster.builders import FORK_PROOF, NEW_TERM, finished_run_dir
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, database, members, node, status, survey
 
@@ -507,3 +508,16 @@ def test_a_longer_log_does_not_put_a_side_ahead_of_one_with_v2_keys():
     assert advice.index("from etcd1") < advice.index("from etcd2") and "(ahead)" not in advice
     health_checks = side(1, 61, 1000.0, V2Left(asked=61))
     assert best_history([wiped, health_checks]) is wiped
+
+
+@pytest.mark.parametrize(("last", "term", "explained"), [(30, NEW_TERM, True), (0, NEW_TERM, False), (30, 2, False)])
+def test_a_member_is_said_to_have_lost_writes_only_if_a_record_explains_them(last, term, explained):
+    """An earlier release records no index, and a cluster in a lower term than the recovery's began on wiped disks."""
+    record = finished_run_dir(RUN, replace(FORK_PROOF, last=last))
+    said = replace(status(1, healthy=True, leader=1, term=term, commit=99), revision=90)
+    live = node(1, status=said, members=members(1), keeps=(record,))
+    back = node(2, replace(log(2, [(4, 33)]), last_write=33), db=database(23, applied=33), containers=DOWN)
+    found = ahead_of_cluster_finding(survey(live, back), [back])
+    assert ("etcd2 has writes that run abcd could not recover" in found.message) is explained
+    assert ("wiped or rolled back" in found.message) is not explained
+    assert ("--survivor etcd2" in found.advice) is not explained and "--survivor etcd1" in found.advice

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 import traceback
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
 from types import SimpleNamespace
 from typing import Any
@@ -255,10 +255,13 @@ class Clock:
 _IN_OBSERVE: dict[str, Any] = {"take_survey": survey_of, "take_hashes": hashes_of}
 _IN_OBSERVE |= {"new_run": Clock.new_run, "now": Clock.now}
 _IN_OBSERVE |= {"with_fuller_snapshots": lambda survey, *_: survey}  # a world has no snapshots
+_IN_OBSERVE |= {"with_lost_keys": lambda _survey, _transport, diagnosis: diagnosis}
 _IN_RECOVER: dict[str, Any] = {"drop_dead_holds": nothing, "with_leased_keys": lambda plan, *_: plan}
 _IN_RECOVER |= dict.fromkeys(("diagnosis_document", "plan_document", "report_document"), nothing)
+_IN_RECOVER |= {"ways_to_undelete": lambda *_: []}
 _IN_UNDO: dict[str, Any] = {"take_survey": survey_of, "Driver": Hands, "look_at_kept": kept_of}
 _IN_UNDO |= {"stages_document": nothing}
+_IN_UNDO |= {"naming_lost_keys": lambda *_: nullcontext()}
 _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
     fleetrecover.flows.observe: _IN_OBSERVE,
     fleetrecover.flows.recover: {**_IN_RECOVER, "losses_of_choice": lambda *_: None},  # a world has no keys

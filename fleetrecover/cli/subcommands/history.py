@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from typing import TYPE_CHECKING, Annotated, TypeVar
 
 import typer
@@ -53,7 +54,10 @@ def history(
 
     With --object, list that object's versions instead, without their values.
     """
+    from fleetrecover.flows._earlier_snapshots import advice_for_objects, advising_snapshots
     from fleetrecover.flows.history import history_reader
+    from fleetrecover.flows.undelete_selection import UndeleteOptions
+    from fleetrecover.planning.undelete import Wanted
     from fleetrecover.survey.collect import take_survey
 
     start = moment_of(since, "--since")
@@ -66,7 +70,12 @@ def history(
             opened = reader.widest()
             first = opened.since(start) if start is not None else 0
             if names:
-                _show_versions(fleet.cluster, opened, names, first)
+                wanted, *more = (Wanted(object=name) for name in names)
+                options = UndeleteOptions(wanted, more=tuple(more))
+                with advising_snapshots(reader, opened, options):
+                    _show_versions(fleet.cluster, opened, names, first)
+                if not settings.json and (advice := advice_for_objects(reader, opened, options)):
+                    say(advice)
             else:
                 _show_deletions(
                     fleet.cluster,
@@ -130,7 +139,12 @@ def undelete(
     prefix: _Prefix = None,
     at: At = None,
     snapshot: Annotated[
-        str | None, typer.Option("--from", metavar="SNAPSHOT", help=_("Take the keys from this snapshot alone."))
+        str | None,
+        typer.Option(
+            "--from",
+            metavar="SNAPSHOT",
+            help=_("Take the keys from this snapshot alone, or lost writes from a backup."),
+        ),
     ] = None,
     yes: Yes = None,
     dry_run: Annotated[bool, typer.Option("--dry-run", help=_("List the objects, but change nothing."))] = False,
@@ -164,7 +178,9 @@ def undelete(
 
     dated = at is not None or snapshot is not None
     rows = _listed(deletion)
-    wanted, *more = _wanted(_listed(namespace), _listed(named), prefix, bool(rows), dated=dated)
+    wanted, *more = _wanted(
+        _listed(namespace), _listed(named), prefix, bool(rows), dated=dated, backup=_is_backup(snapshot)
+    )
     options = UndeleteOptions(
         wanted,
         at=moment_of(at, "--at"),
@@ -224,8 +240,13 @@ def _object_names(named: list[str], namespaces: list[str], option: str = "--obje
     return names
 
 
+def _is_backup(source: str | None) -> bool:
+    """Return whether --from has the form of a run's backup, NODE:/PATH/original."""
+    return re.fullmatch(r"[^/:]+:/.*/(original|discarded-[^/]+)/?", source or "") is not None
+
+
 def _wanted(
-    namespaces: list[str], named: list[str], prefix: str | None, deletion: bool, *, dated: bool
+    namespaces: list[str], named: list[str], prefix: str | None, deletion: bool, *, dated: bool, backup: bool
 ) -> list[Wanted]:
     """Validate the options that say what to bring back. Raises UsageError."""
     from fleetrecover.cluster.objects import ObjectName
@@ -235,7 +256,7 @@ def _wanted(
     if deletion and dated:
         raise UsageError(_("--deletion has its own moment, so it takes neither --at nor --from"), hint=hint)
     selectors = bool(namespaces or named) + (prefix is not None)
-    if deletion and not selectors:
+    if (deletion or backup) and not selectors:
         return [Wanted()]
     if deletion and prefix is not None and namespaces and all(namespaces) and not named:  # as `history` takes both
         return [Wanted(namespace, prefix=os.fsencode(prefix)) for namespace in namespaces]

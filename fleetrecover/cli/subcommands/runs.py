@@ -139,6 +139,7 @@ def _closed(fleet: Any, transport: Any, accepted: Any) -> list[str]:
     """Return the closed runs. Raises Refused before any is offered if one of several has a loss that was not accepted."""
     from fleetrecover.cluster.runs import closed_runs
     from fleetrecover.diagnosis.advice import refuse_without_rights
+    from fleetrecover.flows._lost_writes import naming_lost_keys
     from fleetrecover.planning.clean import _in_cleaning_order, check_all_kept
     from fleetrecover.survey.collect import take_survey
     from fleetrecover.survey.kept_data import look_at_kept
@@ -149,7 +150,8 @@ def _closed(fleet: Any, transport: Any, accepted: Any) -> list[str]:
     if len(runs) > 1 and survey.healthy:
         for run in runs:
             survey = look_at_kept(survey, transport, run)
-        check_all_kept(survey, runs, accepted)
+        with naming_lost_keys(survey, transport, runs):
+            check_all_kept(survey, runs, accepted)
     return runs
 
 

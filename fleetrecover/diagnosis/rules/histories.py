@@ -7,7 +7,15 @@ from collections.abc import Callable, Hashable, Sequence
 from dataclasses import replace
 from itertools import combinations
 
-from fleetrecover.cluster.histories import GIVEN_UP, History, best_history, by_cluster, serving_nodes
+from fleetrecover.cluster.histories import (
+    GIVEN_UP,
+    History,
+    best_history,
+    by_cluster,
+    can_give_up,
+    recoveries_that_lost,
+    serving_nodes,
+)
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.lineage import restore_records
 from fleetrecover.cluster.members import addresses_of, host_of_url, own_id
@@ -27,11 +35,12 @@ from fleetrecover.diagnosis.data_advice import (
     move_away,
 )
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
-from fleetrecover.diagnosis.suggestions import Rerun, suggest
+from fleetrecover.diagnosis.suggestions import Rerun, recover_from, suggest
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import N_, NN_, _, formatted
 from fleetrecover.language.message import listed
+from fleetrecover.util.run_names import short_id
 
 EMPTY = "nothing-written"
 LESS = "less-than-before"
@@ -279,6 +288,15 @@ CLUSTER_BEHIND_DISK = FindingType(
 )
 
 
+_WRITES_RETURNED = CLUSTER_BEHIND_DISK.variant(
+    NN_(
+        "{names} has writes that run {run} could not recover",
+        "{names} have writes that run {run} could not recover",
+    ),
+    N_("keep the running cluster and back up {names}, after which `undelete` can bring keys back: `{recover}`"),
+)
+
+
 def ahead_of_cluster_finding(survey: Survey, better: Sequence[NodeFacts], survivor: str | None = None) -> Finding:
     """Return the finding for stopped nodes that have committed data which the available cluster lacks.
 
@@ -286,6 +304,13 @@ def ahead_of_cluster_finding(survey: Survey, better: Sequence[NodeFacts], surviv
     """
     live = History(serving_nodes(survey))
     other = History(tuple(better))
+    forks = recoveries_that_lost(survey, better)
+    if forks and can_give_up(survey, live, other):
+        runs = ", ".join(sorted({short_id(fork.run) for fork in forks.values()}))
+        keep = recover_from(live.nodes[0].name)
+        return between(
+            _WRITES_RETURNED.on(better[0].name, len(better), names=other.names, run=runs, recover=keep), (live, other)
+        )
     where = (
         _("a run's backup of {names}", names=other.names)
         if any(map(read_from_backup, better))

@@ -1,0 +1,207 @@
+"""The writes that a recovery went on without, as a member that missed it still has them, and how to get them back."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+
+from fleetrecover import bounds
+from fleetrecover.cluster import objects
+from fleetrecover.cluster.lineage import ForkPoint
+from fleetrecover.cluster.losses import Effect, Losses, classify, summarize
+from fleetrecover.commands.history import StoredKey
+from fleetrecover.diagnosis.suggestions import Rerun
+from fleetrecover.etcd.history import KeyHistory, KeyWrite
+from fleetrecover.etcd.integrity import KeyVersion
+from fleetrecover.etcd.requests import Request, requests_in
+from fleetrecover.etcd.salvage import UnbrokenLog
+from fleetrecover.language import _, counted, ngettext
+from fleetrecover.language.message import paragraphs
+from fleetrecover.planning.undelete import key_name
+from fleetrecover.util.run_names import short_id
+
+_NAMED = 5
+"""Keys of each kind that a message names."""
+
+
+@dataclass(frozen=True)
+class LostWrites:
+    """What the writes on `host` that the recovery `run` lacks have done, as far as the running cluster is without it.
+
+    They created the `missing` keys. The cluster has the `changed` keys with other content, and still has the `deleted` ones.
+    Its clients have deleted the `gone` keys, and it has the same content in the `present` ones. Heartbeats and keys with a
+    lease are left out. `backup` is the path of the data, unless that is still in place. `doubts` say what the lists may
+    lack, and `problem` why there are none.
+    """
+
+    run: str
+    host: str
+    backup: str = ""
+    missing: tuple[bytes, ...] = ()
+    changed: tuple[bytes, ...] = ()
+    deleted: tuple[bytes, ...] = ()
+    gone: tuple[bytes, ...] = ()
+    present: tuple[bytes, ...] = ()
+    doubts: tuple[str, ...] = ()
+    problem: str = ""
+
+    @property
+    def source(self) -> str:
+        """The backup as `undelete --from` takes it."""
+        return f"{self.host}:{self.backup}"
+
+    def losses(self, survivor: str) -> Losses:
+        """Return the keys as a plan lists them."""
+        effects = {Effect.REMOVED: self.missing, Effect.REVERTED: self.changed}
+        found = summarize(self.host, survivor, ((key, effect) for effect, keys in effects.items() for key in keys))
+        stay = ngettext(
+            "{count:,} key that was deleted on {host} stays in the cluster",
+            "{count:,} keys that were deleted on {host} stay in the cluster",
+            len(self.deleted),
+            count=len(self.deleted),
+            host=self.host,
+        )
+        return replace(found, notes=(stay, *self.doubts) if self.deleted else self.doubts, problem=self.problem)
+
+
+def requests_after(wal: UnbrokenLog, index: int) -> Iterator[Request]:
+    """Yield the requests after an index, newest first, as far as the WAL reaches back."""
+    upto = wal.log.entries.last
+    for name in reversed(wal.log.segments):
+        for request in requests_in(name, wal.files.read(name), wal.log, upto):
+            if request.index <= index:
+                return
+            yield request
+            upto = request.index - 1
+
+
+def fork_revision(history: KeyHistory, lost: Sequence[Request], fork: ForkPoint) -> int:
+    """Return the last revision that a history shares with the survivor. `lost` made the later ones, and come newest first.
+
+    The survivor's own revision can be higher: as a leader that was cut off, it may have logged writes that no other has.
+    """
+    rows: dict[int, list[KeyVersion]] = defaultdict(list)
+    for write in history.writes(first=history.last - len(lost) + 1):
+        rows[write.revision].append(
+            KeyVersion(write.key, write.revision, None if write.deleted else history.value(write))
+        )
+    revision, earlier = history.last, iter(lost)
+    while rows[revision] and any(all(map(request.made, rows[revision])) for request in earlier):
+        revision -= 1
+    return min(revision, fork.revision)
+
+
+def last_writes(history: KeyHistory, revision: int) -> dict[bytes, KeyWrite]:
+    """Return the last write to each key after a revision, without those that their owner keeps repeating."""
+    latest = {write.key: write for write in history.writes(first=revision + 1)}
+    return {key: write for key, write in latest.items() if not write.lease and classify(key, Effect.REMOVED)}
+
+
+def compared(
+    lost: LostWrites, history: KeyHistory, revision: int, stored: Iterable[tuple[KeyWrite, StoredKey | None]]
+) -> LostWrites:
+    """Sort the `last_writes` after a revision into the lists. `stored` has each with its key in the running cluster."""
+    missing, changed, deleted, gone, present = [], [], [], [], []
+    for write, now in stored:
+        key = write.key
+        if write.deleted:
+            if now is not None and now.created <= revision:
+                deleted.append(key)
+        elif now is None and write.created > revision and history.get(key, revision) is None:
+            missing.append(key)
+        elif now is None:  # the survivor had it
+            gone.append(key)
+        elif objects.difference(key, history.value(write), now.value):
+            changed.append(key)
+        else:
+            present.append(key)
+    return replace(
+        lost,
+        missing=tuple(sorted(missing)),
+        changed=tuple(sorted(changed)),
+        deleted=tuple(sorted(deleted)),
+        gone=tuple(sorted(gone)),
+        present=tuple(sorted(present)),
+    )
+
+
+def without_deleted_since(lost: LostWrites, since: Iterable[Request]) -> LostWrites:
+    """Take out of `missing` what the running cluster's own requests since the recovery have deleted."""
+    missing = set(lost.missing)
+    for request in since:
+        missing -= request.may_delete(missing)
+    gone = sorted({*lost.gone, *lost.missing} - missing)
+    return replace(lost, missing=tuple(sorted(missing)), gone=tuple(gone))
+
+
+def _names(keys: Sequence[bytes], most: int = _NAMED) -> str:
+    names = ", ".join(map(key_name, keys[:most]))
+    return _("{names} and {more:,} more", names=names, more=len(keys) - most) if len(keys) > most else names
+
+
+def with_keys(message: str, lost: LostWrites) -> str:
+    """Return a message about the lost writes, followed by their keys. Like the message, it ends without a full stop."""
+    *lines, last = (message, *_key_lines(lost), *lost.doubts)
+    return paragraphs([*(_("{sentence}.", sentence=line) for line in lines), last])
+
+
+def _key_lines(lost: LostWrites) -> list[str]:
+    if lost.problem:
+        return [_("The keys of those writes could not be read: {problem}", problem=lost.problem)]
+    lines: list[str] = []
+    if lost.missing:
+        count, names = counted(len(lost.missing), "key"), _names(lost.missing)
+        lines.append(_("Created only on {host} ({count}): {names}", host=lost.host, count=count, names=names))
+    if lost.changed:
+        lines.append(_("Changed on {host}: {names}", host=lost.host, names=_names(lost.changed)))
+    if lost.deleted:
+        lines.append(_("Deleted on {host}: {names}", host=lost.host, names=_names(lost.deleted)))
+    return lines or [_("The cluster lacks no key of those writes, apart from heartbeats and keys with a lease")]
+
+
+def way_to_undelete(lost: LostWrites) -> str:
+    """Return the advice for a backup; empty if the cluster lacks nothing of it. It names no key, since a journal stores it."""
+    fields = {"run": short_id(lost.run), "backup": lost.source, "undelete": Rerun(("undelete", "--from", lost.source))}
+    if lost.problem:
+        return _("The writes that run {run} could not recover are in the backup {backup}", **fields)
+    if lost.missing:
+        return ngettext(
+            "To bring back the key that run {run} could not recover: `{undelete}`",
+            "To bring back the {count:,} keys that run {run} could not recover: `{undelete}`",
+            len(lost.missing),
+            count=len(lost.missing),
+            **fields,
+        )
+    if lost.changed or lost.deleted:
+        return _(
+            "The writes that run {run} could not recover changed or deleted keys. To list those: `{undelete}`", **fields
+        )
+    return ""
+
+
+def lost_cautions(lost: LostWrites, unchanged: Sequence[bytes]) -> tuple[str, ...]:
+    """Return what `undelete` says about the keys that it leaves. `unchanged` are those of `changed` that were not asked for."""
+    found = []
+    if unchanged:
+        last = max(unchanged)  # as a prefix, it matches none of the others
+        selector = ("--prefix", last.decode("utf-8", "backslashreplace"))
+        if objects.name_of(last) and not last.startswith(objects.NAMESPACES):  # --object would mean all that is in it
+            selector = ("--object", key_name(last))
+        found.append(
+            _(
+                "the lost writes changed these keys, which stay as they are: {names}. To take the lost version of the last: "
+                "`{undelete}`",
+                names=_names(unchanged, bounds.LOSS_NAMES),
+                undelete=Rerun(("undelete", "--from", lost.source, *selector, "--replace")),
+            )
+        )
+    if lost.deleted:
+        names = _names(lost.deleted, bounds.LOSS_NAMES)
+        found.append(_("the lost writes deleted these keys, which stay until you delete them: {names}", names=names))
+    if lost.gone:
+        names = _names(lost.gone, bounds.LOSS_NAMES)
+        found.append(
+            _("clients have deleted these keys since the recovery, so they stay deleted: {names}", names=names)
+        )
+    return (*found, *lost.doubts)

@@ -1,0 +1,110 @@
+"""Which keys the writes that a recovery lacks have created, changed and deleted, and which of them may come back."""
+
+from dataclasses import replace
+
+import pytest
+
+from fleetrecover.cluster.lineage import ForkPoint
+from fleetrecover.commands.history import StoredKey
+from fleetrecover.etcd.replay import replay
+from fleetrecover.etcd.requests import Grants
+from fleetrecover.etcd.salvage import LogFiles, unbroken_log
+from fleetrecover.flows._lost_writes import _last_permitted
+from fleetrecover.planning._lost_writes import (
+    LostWrites,
+    compared,
+    fork_revision,
+    last_writes,
+    lost_cautions,
+    requests_after,
+    way_to_undelete,
+    with_keys,
+    without_deleted_since,
+)
+from tests.etcd.writers import bytes_field, cluster, put, varint_field
+from tests.fakes.history import Story
+
+RUN = "r20260101T000000Z-abcd"
+LOST = LostWrites(RUN, "n2", "/k/original")
+FORK = ForkPoint(RUN, 9, 0, 0, 2, 0, stands=True, began=None)
+
+
+def delete(key, end=""):
+    return bytes_field(5, bytes_field(1, key.encode()) + bytes_field(2, end.encode()))
+
+
+def leased(key):
+    return bytes_field(4, bytes_field(1, key.encode()) + varint_field(3, 7))
+
+
+GRANT = bytes_field(8, varint_field(1, 60) + varint_field(2, 7))
+
+
+def logged(*payloads):
+    """A WAL with these requests from entry 4 on, none of them committed, and the history that they make."""
+    writer = cluster()
+    for index, payload in enumerate(payloads, 4):
+        writer.entry(2, index, payload)
+    files = dict(writer.done())
+    wal = unbroken_log(LogFiles({name: len(data) for name, data in files.items()}, {}, files.__getitem__, None))
+    history = Story().history
+    replay(history, wal, wal.log.entries.last, lambda index: None)
+    return wal, history
+
+
+@pytest.mark.parametrize("survivors_own", [0, 1, 5])
+def test_writes_that_only_the_survivor_logged_hide_no_lost_write(survivors_own):
+    wal, history = logged(put("/a"), put("/a"), put("/a"), delete("/absent"), put("/b"))
+    lost = list(requests_after(wal, 5))
+    assert [each.index for each in lost] == [8, 7, 6]
+    assert fork_revision(history, lost, replace(FORK, revision=3 + survivors_own)) == 3
+
+
+def test_only_keys_that_the_survivor_never_had_are_missing():
+    shared = [put(f"/{name}", "old") for name in ("changed", "deleted", "made-again", "gone", "both-deleted")]
+    lost = [put("/new"), put("/back"), put("/changed"), put("/gone"), delete("/deleted"), delete("/both-deleted")]
+    lost += [delete("/made-again"), put("/made-again"), put("/brief"), delete("/brief")]
+    lost += [GRANT, leased("/lock"), put("/registry/leases/kube-system/scheduler")]
+    __, history = logged(*shared, *lost)
+    old, new = StoredKey(b"old", 1, 2, created=2), StoredKey(b"v", 1, 900, created=900)
+    live = {b"/changed": old, b"/deleted": old, b"/back": new, b"/brief": new}
+    found = compared(LOST, history, 6, ((write, live.get(key)) for key, write in last_writes(history, 6).items()))
+    assert (found.missing, found.changed, found.deleted) == ((b"/new",), (b"/changed",), (b"/deleted",))
+    assert (found.gone, found.present) == ((b"/gone", b"/made-again"), (b"/back",))
+
+
+def test_a_key_that_the_cluster_has_deleted_since_is_not_missing():
+    wal, __ = logged(delete("/early"), delete("/a"), delete("/b/", "/b0"), leased("/c"), put("/d"))
+    lost = replace(LOST, missing=(b"/a", b"/b/1", b"/c", b"/d", b"/early"))
+    found = without_deleted_since(lost, requests_after(wal, 4))
+    assert (found.missing, found.gone) == ((b"/d", b"/early"), (b"/a", b"/b/1", b"/c"))
+
+
+def test_with_authentication_the_replay_ends_before_a_write_that_may_have_been_denied():
+    def by(user, key):
+        return bytes_field(4, bytes_field(1, key)) + bytes_field(100, bytes_field(2, user) + varint_field(3, 5))
+
+    wal, history = logged(by(b"root", b"/a"), by(b"guest", b"/b"), by(b"root", b"/c"))
+    requests, grants = list(requests_after(wal, 3)), Grants(revision=5, spans={b"root": None, b"guest": []})
+    assert _last_permitted(history, grants, requests, 6) == 6
+    history.base = replace(history.base, auth_enabled=True)
+    assert _last_permitted(history, grants, requests, 6) == 4
+
+
+def test_unreadable_keys_are_not_called_absent_and_the_backup_is_named():
+    unread = replace(LOST, problem="database is missing")
+    assert with_keys("n2 is ahead", unread).endswith("could not be read: database is missing")
+    assert "n2:/k/original" in way_to_undelete(unread) and "undelete" not in way_to_undelete(unread)
+    assert way_to_undelete(replace(LOST, present=(b"/a",))) == ""
+
+
+@pytest.mark.parametrize(
+    ("keys", "selector"),
+    [
+        ([b"/a", b"/ab"], "--prefix /ab"),
+        ([b"/registry/secrets/shop/key"], "--object secrets/shop/key"),
+        ([b"/registry/namespaces/shop"], "--prefix /registry/namespaces/shop"),
+    ],
+)
+def test_the_advised_replace_selects_one_changed_key(keys, selector):
+    assert f"--from n2:/k/original {selector} --replace`" in lost_cautions(LOST, keys)[0]
