@@ -6,7 +6,6 @@ import pytest
 
 from fleetrecover.lab.client import EtcdFailed
 from tests.e2e.advice import finding
-from tests.e2e.snapshots import restored, saved
 from tests.e2e.test_salvage import MEMBER
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
@@ -62,17 +61,19 @@ def test_save_schedule_check_and_restore_speak_of_v2_only_once_a_client_has_a_ke
 @pytest.mark.parametrize("keys", [0, 3])
 def test_a_salvage_without_a_snap_file_lists_the_v2_keys_that_it_loses(fleet, keys):
     lab, tool = fleet(1, "3.4.23")
-    saved(tool, "past")
-    restored(tool, lab, "past", "--replace-living")  # so that etcd cannot replay its WAL from entry 1
+    for __ in range(66):  # a second WAL segment
+        lab.client().delete("~" * 500_000)
     write_subnets(lab, keys)
     written = lab.client().fill("/app/", 50)
     assert lab.etcdctl("etcd1", "defrag").returncode == 0  # commits the database
-    lab.shell("etcd1", f"docker kill etcd && truncate -s 0 {MEMBER}/snap/*.snap && docker start etcd")
+    lab.shell(
+        "etcd1", f"docker kill etcd && cd {MEMBER} && rm -f snap/*.snap wal/{'0' * 16}-*.wal && docker start etcd"
+    )
 
     ran = tool.run("recover", "--yes", lab.name)
     prompt = said(ran).partition("[1/")[0]
     assert ran.code == 0 and lab.client().read("/app/") == written and ask_v2(lab, "GET", NETWORK) == 404, ran.err
-    assert ("v2 " in prompt) == bool(keys)
+    assert "Recovered" in ran.out and ("v2 " in prompt) == bool(keys)
     if keys:
         assert "Removed: at least 3 v2 keys under /coreos.com/" in prompt and "provably complete" not in prompt
         run = tool.run("report", "--last", "--json").document["run"]
