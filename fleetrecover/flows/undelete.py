@@ -27,6 +27,7 @@ from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import CheckFailed, Refused
 from fleetrecover.facts import Survey
 from fleetrecover.flows._earlier_snapshots import advice_for_objects, advising_snapshots, open_snapshot
+from fleetrecover.flows._lost_writes import open_backup
 from fleetrecover.flows._undelete_advice import with_note_on_created, with_replace_commands
 from fleetrecover.flows.history import HistoryReader, OpenHistory, history_reader
 from fleetrecover.flows.session import (
@@ -44,6 +45,7 @@ from fleetrecover.flows.undelete_selection import (
     UndeleteOptions,
     _with_late_changes,
     select,
+    with_keys_left,
     with_rest_of_rows,
 )
 from fleetrecover.language import _, counted, formatted, joined
@@ -151,7 +153,7 @@ def _survey(env: UndeleteEnvironment) -> Survey:
 
 def _open_history(reader: HistoryReader, options: UndeleteOptions) -> OpenHistory:
     if options.snapshot:
-        return open_snapshot(reader, options.snapshot)
+        return open_backup(reader, options.snapshot) or open_snapshot(reader, options.snapshot)
     prefix, registry = options.wanted.prefix, REGISTRY.encode()
     if prefix is not None and not prefix.startswith(registry) and not registry.startswith(prefix):
         return reader.widest(options.at)
@@ -220,6 +222,7 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
         plan = _with_late_changes(plan, self.history, self.options)
         plan = with_rest_of_rows(plan, self.history, self.options, self.selection, member)
         plan = with_replace_commands(with_note_on_created(plan, self.options), self.history, self.options)
+        plan = with_keys_left(plan, self.history)
         if self.options.dry_run:
             return NothingToDo(self.report(plan, "dry-run"))
         if not plan.writes and not self.controllers.left_paused:
