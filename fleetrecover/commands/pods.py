@@ -358,7 +358,7 @@ def write_manifest(name: str, text: str, shown: str) -> Action:
     return _action(
         f"run {name}",
         [
-            'mkdir -p "$fenced_dir"',
+            'mkdir -p "$fenced_dir" "$manifests"',
             f'target="$manifests"/{quote(file_of(name))}',
             f'[ ! -e "$target" ] || exit {NAME_TAKEN}',
             f'{{ {printf(text.encode())}; }} >"$fenced_dir/new"',
@@ -571,6 +571,7 @@ def let_start(name: str) -> Action:
             f'if [ ! -e "$manifests"/{file} ]; then',
             f"  remove_temporary {quote(name)}",
             f"  sed -i '/^ *{ROLE_LABEL}: joining$/s/joining/member/' \"$fenced_dir\"/{file}",
+            '  mkdir -p "$manifests"',
             f'  mv "$fenced_dir"/{file} "$manifests"/{file}',
             f'  rm -f "$fenced_dir"/{quote(name + ".log")}',
             "  sync",

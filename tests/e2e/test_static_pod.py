@@ -157,3 +157,37 @@ def test_a_second_static_etcd_keeps_running(three: tuple[Lab, Tool]) -> None:
     assert lab.exec("etcd1", pid).stdout == before
     assert_whole(lab, tool, written)
     lab.shell("etcd1", f"rm {path}")
+
+
+@pytest.mark.slow
+def test_a_kubelet_that_cannot_start_etcd_never_costs_the_quorum(three: tuple[Lab, Tool]) -> None:
+    """While it is stopped, nothing shows that it will fail. Once it keeps exiting, its host is left out at once."""
+    lab, tool = three
+    acknowledged = lab.client().fill("/before/", 50)
+    lab.power_off("etcd2", "etcd3")
+    tool.recover(lab.name, "--dead", "etcd2,etcd3")
+    lab.power_on("etcd2")
+    kind_of(lab.state.hosts[1]).clear(lab, lab.state.hosts[1])
+    lab.wipe("etcd2")
+    drop_in = "/etc/systemd/system/kubelet.service.d/broken.conf"
+    lab.write("etcd2", drop_in, b"[Service]\nExecStart=\nExecStart=/bin/sh -c 'echo no config.yaml; exit 1'\n")
+    lab.shell("etcd2", "systemctl daemon-reload; systemctl reset-failed kubelet")
+
+    def term():
+        return lab.client().connect("etcd1").request("POST", "/v3/maintenance/status", {})["raftTerm"]
+
+    before = term()
+    try:
+        failed = tool.run("recover", "--dead", "etcd3", "--yes", lab.name, timeout=900)
+        print(failed.err, failed.out)
+        assert failed.code == 10 and "does not start etcd; it last logged: no config.yaml" in " ".join(
+            (failed.out + failed.err).split()
+        )
+        left_out = tool.run("recover", "--dead", "etcd3", "--yes", lab.name)
+        print(left_out.err, left_out.out)
+        assert left_out.code == 10 and "no config.yaml" in " ".join((left_out.out + left_out.err).split())
+    finally:
+        lab.shell("etcd2", f"rm {drop_in}; systemctl daemon-reload; systemctl restart kubelet")
+    assert tool.recover(lab.name, "--dead", "etcd3").document["missing"] == ["etcd3"]
+    assert term() == before, "a leader that loses its quorum steps down"
+    assert lab.client().verify(acknowledged, "etcd2").whole

@@ -44,6 +44,10 @@ await_container() {
     sleep 0.2
   done
 }
+last_kubelet_line() {
+  journalctl --quiet --boot --output cat --lines 1 _SYSTEMD_UNIT=kubelet.service 2>/dev/null | cut -c 1-300 |
+    sed '1!d; s/^/; it last logged: /'
+}
 start_pod() {
   earlier_ids=$(kubelet_etcd_ids)
   resume_kubelet
@@ -51,5 +55,5 @@ start_pod() {
   # Without an API server, kubelet 1.20.3 needs 50 s to start a pod, and an early restart would begin those again.
   if [ "$engine" = "$FR_DOCKER" ]; then patience=$FR_SLOW_START; else patience=25; fi
   await_container "$patience" || { systemctl restart kubelet; await_container "$FR_SLOW_START"; } ||
-    { echo "the kubelet does not start etcd" >&2; exit 1; }
+    { echo "the kubelet does not start etcd$(last_kubelet_line)" >&2; exit 1; }
 }
