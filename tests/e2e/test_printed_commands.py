@@ -19,12 +19,13 @@ from fleetrecover.runtime import manual
 from fleetrecover.runtime.containers import ContainerManualCommands
 from fleetrecover.runtime.static_pod import PodManualCommands
 from fleetrecover.survey.collect import take_survey
-from tests.e2e.advice import finding, follow, quoted, type_lines, types, with_sudo_password
+from tests.e2e.advice import finding, follow, quoted, run_first, type_lines, types, with_sudo_password
 from tests.e2e.conftest import ELECTION, Fleet
 from tests.e2e.outages import assert_whole
 from tests.e2e.scenes import lose_two
 from tests.e2e.test_findings import SSL, expired_certificate
 from tests.harness.shapes import MAKES, manage, unmanage
+from tests.terminal import commands_in
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -249,3 +250,38 @@ def test_hosts_that_a_recovery_leaves_out_come_back_through_rke_as_advised(fleet
         run_etcd(lab, each.name, ("state=new", "state=existing"), (everyone, ",".join(everyone.split(",")[:count])))
         lab.wait_healthy([each.name])
     assert_whole(lab, tool, keys)
+
+
+def test_hosts_that_return_with_their_disks_come_back_through_rke_as_advised(fleet: Fleet) -> None:
+    """RKE adds a voter, and starts etcd on whatever the disk holds."""
+    lab, tool = with_sudo_password(*fleet(3))
+    keys, lost = lab.client().fill("/k/", 100), lab.state.hosts[1:]
+    lab.flush()
+    lab.power_off("etcd2", "etcd3")
+    done = tool.recover(lab.name, "--dead", "etcd2,etcd3")
+    steps = run_first(tool, done.document["next"].partition("Rancher or RKE")[2]).out
+    lines = [line for line in commands_in(steps.partition("To let Rancher")[2]) if "docker rm" in line]
+    everyone = ",".join(f"{each.member}=https://{each.address}:2380" for each in lab.state.hosts)
+    for count, (each, line) in enumerate(zip(lost, lines, strict=True), 2):
+        lab.power_on(each.name)
+        type_lines(f"`{line}`")
+        assert lab.host(each.name).path("/var/lib/etcd.old/wal").is_dir()
+        add = f"docker exec etcd etcdctl member add {each.member} --peer-urls=https://{each.address}:2380"
+        lab.shell("etcd1", f"for n in $(seq 60); do {add} && exit; sleep 1; done; exit 1")
+        run_etcd(lab, each.name, ("state=new", "state=existing"), (everyone, ",".join(everyone.split(",")[:count])))
+        lab.wait_healthy([each.name])
+    assert_whole(lab, tool, keys)
+
+
+def test_a_reinstalled_host_is_said_to_have_only_etcd_but_a_node_that_lost_its_container_is_not(fleet: Fleet) -> None:
+    lab, tool = fleet(3)
+    kubeconfig = f"{SSL}/kubecfg-kube-node.yaml"
+    for name, is_node in (("etcd2", True), ("etcd3", False)):
+        lab.shell(
+            name, f"docker rm -f etcd; rm -r /var/lib/etcd/member; {'touch' if is_node else 'rm -f'} {kubeconfig}"
+        )
+        try:
+            remaining = tool.recover(lab.name).document["next"] or ""
+        finally:
+            lab.shell(name, f"rm -f {kubeconfig}")
+        assert (f"{name} has only etcd" in remaining) is not is_node
