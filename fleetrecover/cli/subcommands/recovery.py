@@ -105,6 +105,7 @@ def diagnose(
         raise typer.Exit(diagnose_file(origin, recover_options(dead, survivor, base=base, accept_damage=accept_damage)))
     from fleetrecover.cluster.options import Remedy
     from fleetrecover.diagnosis.diagnose import diagnose as judge
+    from fleetrecover.flows._lost_writes import with_lost_keys
     from fleetrecover.flows.observe import concluded, survey_for
     from fleetrecover.records.documents import diagnosis_document
     from fleetrecover.report.diagnosis import print_diagnosis
@@ -115,7 +116,7 @@ def diagnose(
             fleet, transport, recover_options(dead, survivor, base=base, accept_damage=accept_damage)
         )
         diagnosis = concluded(found, judge(found, options), transport, options).diagnosis
-        diagnosis = advised(fleet, transport, found, diagnosis)
+        diagnosis = with_lost_keys(found, transport, advised(fleet, transport, found, diagnosis))
         trials = tried(found, diagnosis, transport) if trial else []
     if settings.by_hand is not None and diagnosis.cause is not None:
         from fleetrecover.flows.single_step import as_fab_task
