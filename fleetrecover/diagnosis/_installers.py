@@ -6,6 +6,7 @@ import posixpath
 from collections.abc import Iterator, Sequence
 
 from fleetrecover.cluster._kubeadm import awaits_join
+from fleetrecover.cluster.histories import best_disk
 from fleetrecover.cluster.instances import own_name
 from fleetrecover.cluster.members import live_seats, peer_address
 from fleetrecover.commands.paths import DEFAULT_DATA
@@ -26,7 +27,8 @@ def rke_findings(survey: Survey) -> Iterator[Finding]:
     """Give the steps for the hosts that an available RKE cluster lacks."""
     members = {member.host for member in live_seats(survey, survey.healthy)}
     missing = [node.name for node in survey.nodes if node.name not in members]
-    if is_rke(survey) and members and missing:
+    # Writes that only a returned disk has must be brought back first: `undelete` does not find data that was moved by hand.
+    if is_rke(survey) and members and missing and best_disk(survey) is None:
         yield _THROUGH_RKE.on(None, hosts=", ".join(missing), advice=rke_steps(survey, missing))
 
 
@@ -50,8 +52,8 @@ def rke_steps(survey: Survey, missing: Sequence[str]) -> str:
     if used:
         steps.append(
             _(
-                "start one host at a time. If it still has its disk, move etcd's data away, and keep it in case it has "
-                "writes that the cluster lacks: {commands}",
+                "start one host at a time. If it still has its disk, see whether `fleetrecover diagnose` finds lost writes "
+                "there, then move etcd's data away: {commands}",
                 commands=joined(", ", (formatted("`{}`", _clear(survey, node)) for node in used)),
             )
         )

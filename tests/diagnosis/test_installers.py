@@ -16,6 +16,7 @@ from fleetrecover.planning.ending import remaining_work
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import RemoveMember
 from tests.fakes import surveys
+from tests.fakes.logs import log
 from tests.fakes.nodes import make_container
 from tests.fakes.surveys import members, node, status, survey
 
@@ -63,6 +64,12 @@ def test_rke_steps_are_given_only_for_non_members_of_an_available_rke_cluster():
     assert not list(rke_findings(survey(node(1, containers=(surveys.container(labels=RKE),)), off(2))))
     [note] = rke_findings(of_rke(blank(2)))
     assert "mv " not in note.advice, "it has no data"
+
+
+@pytest.mark.parametrize(("last", "revision", "is_offered"), [(15, 8, True), (5000, 4000, False)])
+def test_rke_steps_are_withheld_while_a_returned_disk_has_more_than_the_cluster(last, revision, is_offered):
+    returned = node(2, log(2, [(2, last)]), db=surveys.database(revision), containers=(surveys.container("exited"),))
+    assert bool(list(rke_findings(of_rke(returned)))) is is_offered
 
 
 @pytest.mark.parametrize(("setup", "is_told"), [(PodSetup.NOT_A_NODE, True), (None, False)])
