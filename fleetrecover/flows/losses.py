@@ -25,6 +25,7 @@ from fleetrecover.errors import FleetRecoverError, FormatError
 from fleetrecover.etcd import bbolt, snapshot
 from fleetrecover.facts import Hashes, NodeFacts, Survey
 from fleetrecover.flows._lost_writes import lost_in_place
+from fleetrecover.flows._v2_losses import with_v2_keys_of_restore, with_v2_keys_of_salvage
 from fleetrecover.language import _, counted, ngettext
 from fleetrecover.model import Transport
 from fleetrecover.snapshots.transfer import fetch
@@ -74,7 +75,8 @@ def losses_of_restore(survey: Survey, transport: Transport, name: str, file: Pat
     """Compare the most recent data of the cluster with the snapshot in `file`. None if no member has data."""
     sources = _replaced_data(survey, transport)
     target = _SnapshotFile(_("snapshot {name}", name=name), file)
-    return _compare(survey, transport, sources, target) if sources else None
+    found = _compare(survey, transport, sources, target) if sources else None
+    return with_v2_keys_of_restore(found, survey, transport, target.label)
 
 
 def losses_of_undo(survey: Survey, transport: Transport, run: str) -> Losses | None:
@@ -104,8 +106,10 @@ def losses_of_choice(
     For a survivor whose damage was accepted, list the keys that the damage costs instead. For serving members that are
     replaced because their content differs, list what they have differently.
     """
-    if choice is not None and (damaged := _losses_of_damage(survey.node(choice.survivor))):
-        return damaged
+    if choice is not None:
+        salvaged = survey.node(choice.survivor)
+        if damaged := with_v2_keys_of_salvage(_losses_of_damage(salvaged), salvaged, transport):
+            return damaged
     if survey.same_content and (differing := _losses_of_differing(survey, transport)):
         return differing
     if survivor is None:
