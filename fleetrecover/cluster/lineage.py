@@ -223,7 +223,7 @@ def _shared_history(survey: Survey, run: str, data: KeptData) -> Replica | Compa
     commit = max(status.commit for status in serving)
     for fork in forks:
         if fork is own or fork._separates(run, replace(data, term=term)):
-            if fork.lacks(term) and not (fork.last and data.terms):
+            if fork.lacks(term) and not (fork.last and data.terms and data.written):
                 reason = _(
                     "run {run} recovered from another member, and this data had advanced without that member",
                     run=fork.run,

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+import json
+from dataclasses import asdict, replace
 from typing import Any
 
 import pytest
 
 from fleetrecover.cluster.lineage import BackupLead, ahead_of_serving
 from fleetrecover.cluster.run_data import adopted, backup_is_evidence
+from fleetrecover.commands.probes import parse_pin
 from fleetrecover.diagnosis.data_advice import backup_advice
 from fleetrecover.etcd.log import Log, TermRun
 from fleetrecover.facts import KeptData, NodeFacts, RunDir
@@ -452,6 +454,16 @@ def repaired(*earlier: RunDir, missed=(), **more: Any) -> BackupLead:
 def test_a_write_beyond_the_survivors_log_counts_whatever_the_commit_index_says(backup, lead):
     assert count(repaired(finished_run_dir(FIRST_RUN, RECORDED), **backup)) == lead
     assert count(repaired(missed=((FIRST_RUN, RECORDED),), **backup)) == lead, "after the recovery was cleaned"
+
+
+def test_a_later_term_whose_writes_a_snapshot_hides_cannot_be_counted():
+    found = repaired(finished_run_dir(FIRST_RUN, RECORDED), written=0, term=5, terms=(TermRun(5, 29, 29),))
+    assert "had advanced without that member" in found.unknown[0]
+
+
+def test_a_repairs_manifest_keeps_the_proofs_of_the_recoveries_that_were_missed():
+    pin = replace(finished_run_dir(SECOND_RUN, kind="repair").pin, missed=((FIRST_RUN, RECORDED),))
+    assert parse_pin(json.dumps(asdict(pin))) == pin
 
 
 def test_a_reset_of_an_earlier_release_cannot_vouch_for_writes_that_are_only_in_the_wal():

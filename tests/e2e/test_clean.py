@@ -25,6 +25,8 @@ def test_a_returned_members_backup_is_judged_by_its_keys_once_the_reset_is_clean
     lab.power_off("etcd2", "etcd3")
     reset = tool.run("recover", "--dead", "etcd2,etcd3", "--method", "reset", *yes, "--json")
     assert reset.code == 10, reset.err
+    # As an earlier release recorded it, without the survivor's last index.
+    lab.shell("etcd1", 'cd /var/lib/etcd.fleetrecover/r* && sed -i \'s/"last"/"other"/\' proof.json finished')
     lab.client().fill("/later/", 30, host="etcd1")
     lab.power_on("etcd2", "etcd3")
     repair = tool.run("recover", *(["--survivor", "etcd1"] if extra else []), *yes, "--json")
@@ -43,6 +45,30 @@ def test_a_returned_members_backup_is_judged_by_its_keys_once_the_reset_is_clean
         assert "original" in lab.shell("etcd2", "ls /var/lib/etcd.fleetrecover/*")
         [accepted] = re.findall(r"--accept-loss ([\d,]*unknown)", " ".join(second.err.split()))
         assert tool.run("clean", repair.document["run"], "--accept-loss", accepted, *yes).code == 0
+
+
+@pytest.mark.parametrize("method", ["reset", "reseed"])
+def test_writes_that_are_only_in_a_backups_wal_need_no_option_if_the_survivor_had_them(fleet, method):
+    lab, tool = fleet(3, "3.5.16")
+    yes, dead = ("--yes", lab.name), ("etcd2", "etcd3")
+    database = "/var/lib/etcd/member/snap/db"
+    lab.shell("etcd2", f"cp {database} /root/db")
+    lab.client().fill("/shared/", 30, host="etcd2")
+    lab.client().count("/shared/", "etcd1")
+    lab.kill_etcd("etcd1", *dead)
+    lab.shell("etcd2", f"docker stop -t 1 etcd; cp /root/db {database}")
+    for name in dead:
+        lab.shell(name, "docker stop -t 1 etcd")
+        lab.cut(name)
+    recovered = tool.run("recover", "--dead", ",".join(dead), "--method", method, *yes)
+    assert recovered.code == 10, recovered.err
+    lab.client().delete("/shared/", "etcd1")
+    for name in dead:
+        lab.reconnect(name)
+    repaired = tool.run("recover", *yes)
+    assert repaired.code == 0 and "undelete" not in repaired.out, repaired.err
+    cleaned = tool.run("clean", "--finished", *yes)
+    assert cleaned.code == 0, cleaned.err
 
 
 @pytest.mark.parametrize("command", ["reset", "reseed", "repair", "restore"])

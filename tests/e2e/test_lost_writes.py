@@ -5,6 +5,7 @@ from contextlib import suppress
 
 import pytest
 
+from fleetrecover.lab.api_client import ApiFailed
 from fleetrecover.lab.client import EtcdFailed, encode
 from fleetrecover.lab.system import wait_until
 from tests.e2e.advice import quoted
@@ -120,6 +121,17 @@ def test_the_printed_commands_bring_back_what_only_the_lost_writes_created(
     assert follow(lab, tool, kept, "clean", "--accept-loss").code == 0
 
 
+def has_given_up_dead_members(kube):
+    """The API server sends writes over each of its connections in turn, until gRPC's keepalive ends those to the dead."""
+    try:
+        for number in range(6):
+            for name in ("configmaps/shop/retired", "namespaces/shop"):
+                kube.patch(name, metadata={"labels": {"probe": str(number)}})
+    except ApiFailed:
+        return False
+    return True
+
+
 @slow
 @pytest.mark.parametrize("method", ["reseed", "reset"])
 def test_an_object_that_only_the_dead_members_had_comes_back_under_an_api_server(fleet, method):
@@ -136,7 +148,7 @@ def test_an_object_that_only_the_dead_members_had_comes_back_under_an_api_server
     lab.power_off(*dead)
     recover_without(lab, tool, dead, method)
 
-    wait_until(kube.api.is_ready, "the API server", 120)
+    wait_until(lambda: has_given_up_dead_members(kube), "the API server to give up the dead members", 240)
     assert not any(map(kube.get, made))
     kube.make("configmaps/shop/twice", data={"a": "c"})
     kube.delete("configmaps/shop/retired", "configmaps/shop/twice")
