@@ -93,6 +93,8 @@ def test_from_records_its_host_as_the_jump_host_of_those_that_only_it_reaches(ne
 def test_from_lists_the_former_members_that_still_serve_beside_a_host_that_was_reset(cluster, tmp_path):
     lab, tool, _ = cluster
     command = tool.run("run-config", "etcd1").out.strip()
+    # A member that reaches etcd1 learns of its removal and exits.
+    lab.shell("etcd1", "iptables -I INPUT ! -i lo -p tcp --dport 2380 -j DROP")
     lab.shell("etcd1", f"docker rm etcd; {command} --force-new-cluster")
     lab.wait_healthy(["etcd1"])
     operator = Newcomer(lab, tmp_path)
