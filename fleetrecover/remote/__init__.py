@@ -8,6 +8,8 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING, Any
 
+from fleetrecover.util._secrets import keep_readable, remember
+
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
@@ -57,6 +59,7 @@ def open_transport(
     With Fabric, connections to the hosts in `asked` start at once, in parallel with the remaining imports. Without
     `credentials`, passwords come from the environment alone. `report` is told what each connection waits for.
     """
+    keep_readable(fleet.cluster, fleet.ssh.user, *(name for host in fleet.hosts for name in (host.name, host.user)))
     if credentials is None:
         from fleetrecover.remote.credentials import Credentials  # noqa: PLC0415 - the commands bring their own
 
@@ -64,7 +67,6 @@ def open_transport(
         credentials.take_from(dict(os.environ))
     if fleet.etcd.user:
         from fleetrecover.remote.etcd_login import LoginTransport, read_password  # noqa: PLC0415 - rarely needed
-        from fleetrecover.util._secrets import remember  # noqa: PLC0415
 
         password = read_password(fleet.etcd)  # first, so that its prompt does not mix with one for an SSH key
         remember(password)

@@ -18,8 +18,14 @@ _DISTINCT = 8
 """A shorter password is removed only as a whole word, because it may be a part of any name or number."""
 _ORDINARY = frozenset({"etcd", "root", "docker", "podman", "true", "false", "none", "password", "secret"})
 """Words of our own documents. Masking them everywhere would ruin the document, and show that they are the password."""
+_WORD = re.compile(r"[A-Za-z][a-z]{0,11}[0-9]{0,2}")
+"""A password that may also be a part of a path, an image or a label. Stars there would spell it out."""
+_ALONE = r"(?:(?<=\s-p)|(?<![A-Za-z0-9/])(?<![A-Za-z0-9][._-])){}(?![A-Za-z0-9/]|[._-][A-Za-z0-9])"
+_NAMES = frozenset({"name", "hostname", "image"})
+"""The keys whose text cannot hold a password."""
 
 _known: set[str] = set()
+_public: set[str] = set()
 _pattern: list[re.Pattern[str]] = []  # empty until a password is known
 _lock = Lock()
 
@@ -32,13 +38,26 @@ def remember(*secrets: str | None) -> None:
         if spellings <= _known:
             return
         _known.update(spellings)
-        _pattern[:] = [re.compile("|".join(map(_expression, sorted(_known, key=len, reverse=True))))]
+        _compile()
+
+
+def keep_readable(*names: str | None) -> None:
+    """Never mask these names, which every document has. A password that is one of them would show by its stars."""
+    with _lock:
+        _public.update(filter(None, names))
+        _compile()
+
+
+def _compile() -> None:
+    secrets = sorted(_known - _public, key=len, reverse=True)
+    _pattern[:] = [re.compile("|".join(map(_expression, secrets)))] if secrets else []
 
 
 def forget() -> None:
     """Forget all passwords."""
     with _lock:
         _known.clear()
+        _public.clear()
         _pattern.clear()
 
 
@@ -50,6 +69,8 @@ def _spellings(secret: str) -> set[str]:
 
 def _expression(secret: str) -> str:
     escaped = re.escape(secret)
+    if _WORD.fullmatch(secret):
+        return _ALONE.format(escaped)
     return escaped if len(secret) >= _DISTINCT else rf"(?<![A-Za-z0-9]){escaped}(?![A-Za-z0-9])"
 
 
@@ -62,10 +83,14 @@ def without_secrets(document: Any) -> Any:
 
 def _masked(value: Any, pattern: re.Pattern[str]) -> Any:
     if isinstance(value, Mapping):
-        return {key: _masked(each, pattern) for key, each in value.items()}
+        return {key: each if _is_name(key, each) else _masked(each, pattern) for key, each in value.items()}
     if isinstance(value, list | tuple):
         return [_masked(each, pattern) for each in value]
     if value is None or isinstance(value, int | float):
         return value
     text, count = pattern.subn("***", str(value))
     return text if count else value
+
+
+def _is_name(key: object, value: object) -> bool:
+    return key in _NAMES and isinstance(value, str) and _WORD.fullmatch(value) is not None

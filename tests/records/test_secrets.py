@@ -15,7 +15,7 @@ from fleetrecover.records.journal import Journal, read_events
 from fleetrecover.records.saved_plan import plan_text, read_plan
 from fleetrecover.remote.credentials import Credentials, SecretKind
 from fleetrecover.report.events import Lines
-from fleetrecover.util._secrets import remember, without_secrets
+from fleetrecover.util._secrets import keep_readable, remember, without_secrets
 
 PASSWORD = "planted4c1d"
 
@@ -43,6 +43,29 @@ def test_a_short_or_ordinary_password_does_not_garble_other_words() -> None:
     remember("etcd", "x", "2380", "node")
     document = {"node": "etcd on node1 at x:23801", "text": "user:2380 node"}
     assert without_secrets(document) == {"node": "etcd on node1 at x:23801", "text": "user:*** ***"}
+
+
+@pytest.mark.parametrize("word", ["rancher", "kubernetes"])
+def test_a_password_that_is_a_word_is_not_spelled_out_by_its_mask(word: str) -> None:
+    remember(word)
+    names = {
+        "script": f"mv /var/lib/{word}/etcd /etc/{word}; docker run -l io.{word}.rke {word}/etcd {word}-tools",
+        "name": word,
+    }
+    assert without_secrets(names) == names
+    uses = f"sshpass -p{word} x; --user=root:{word} http://u:{word}@proxy; sh: {word}: not found; bad '{word}'."
+    assert without_secrets(uses) == uses.replace(word, "***")
+
+
+def test_a_password_that_is_no_word_is_masked_in_a_path_too() -> None:
+    remember(PASSWORD)
+    assert without_secrets({"name": PASSWORD, "path": f"/a/{PASSWORD}.txt"}) == {"name": "***", "path": "/a/***.txt"}
+
+
+def test_a_password_that_is_the_clusters_name_does_not_hide_that_name() -> None:
+    remember("shop", "other")
+    keep_readable("shop", None)
+    assert without_secrets("Cluster shop: bad other") == "Cluster shop: bad ***"
 
 
 @pytest.mark.parametrize(
