@@ -113,6 +113,8 @@ class Undetermined(FleetRecoverError):
     code = 12
     silent: tuple[str, ...] = ()
     """The hosts that do not respond, if declaring them dead is all that a recovery needs."""
+    reasons: tuple[str, ...] = ()
+    """What happened when each of them was tried."""
 
 
 class Refused(FleetRecoverError):

@@ -11,6 +11,8 @@ import termios
 from contextlib import suppress
 from dataclasses import dataclass
 
+import pyte
+
 ESCAPES = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]|\r")
 PATIENCE = 300
 COMMAND = re.compile(
@@ -37,6 +39,14 @@ class Session:
     text: str
     asked: tuple[str, ...]
     echoes: bool
+    raw: bytes = b""
+
+    @property
+    def screen(self):
+        """The lines that stay on a terminal of 80 columns."""
+        screen = pyte.Screen(80, 1000)
+        pyte.ByteStream(screen).feed(self.raw)
+        return "\n".join(line.rstrip() for line in screen.display).rstrip().splitlines()
 
 
 def on_terminal(argv, answers, *, env, cwd, meanwhile=lambda: None):
@@ -66,4 +76,4 @@ def on_terminal(argv, answers, *, env, cwd, meanwhile=lambda: None):
     code = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
     text = ESCAPES.sub("", seen.decode(errors="replace"))
     print(f"{text}[exit {code}]\n", flush=True)
-    return Session(code, text, tuple(asked), echoes)
+    return Session(code, text, tuple(asked), echoes, seen)

@@ -67,7 +67,8 @@ def install_certificates(driver: Driver, step: s.InstallCertificates) -> str:
             read, write = probes.file_bytes(path).command, actions.install_file(path, step.owner)
             driver.relay(step, step.source, read, write, path, again=True)
         return counted(len(step.files), "file")
-    bundle = _rke_state.certificates_read_from(driver.survey, step.source) or read_bundle(Path(step.source))
+    host = driver.survey.node(step.node).host
+    bundle = _rke_state.certificates_for(host, step.source) or read_bundle(Path(step.source))
     for path in step.files:
         content = bundle.get(posixpath.basename(path))
         if content is None:

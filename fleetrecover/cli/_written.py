@@ -1,19 +1,24 @@
-"""The inventory that `recover --from HOST` has just written, and may still correct."""
+"""The inventory of `recover --from`: one that fits the source, or a new one, which the first survey may still correct."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import os
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from fleetrecover.cli.context import open_fleet, say
+from fleetrecover.cli._discovery import from_file, from_host, tell_briefly
+from fleetrecover.cli._source import GIVEN, Source
+from fleetrecover.cli.context import open_fleet, say, settings
+from fleetrecover.errors import InputError
 from fleetrecover.language import _
 
 if TYPE_CHECKING:
+    from fleetrecover.facts import NodeFacts
     from fleetrecover.inventory.draft import Draft
-    from fleetrecover.model import Fleet, Transport
+    from fleetrecover.model import Fleet, Host, Transport
     from fleetrecover.survey.reader import ReadCache
 
 
@@ -25,6 +30,103 @@ class WrittenInventory:
     draft: Draft
     given: str
     memory: ReadCache
+
+
+@contextmanager
+def inventory_from(source: Source) -> Iterator[WrittenInventory | None]:
+    """Make the inventory for `recover --from` that of the block: one that lists the host, or else a new one.
+
+    The block goes on over the connections that were opened for it. Yields the inventory if it was written from a host.
+    Raises InputError rather than overwrite a file, or ignore an option.
+    """
+    from fleetrecover.inventory.loader import DEFAULT, ENVIRONMENT, places
+    from fleetrecover.remote._handover import handing_over
+
+    named = settings.inventory or os.environ.get(ENVIRONMENT)
+    output = Path(os.path.expanduser(named or DEFAULT))  # noqa: PTH111  # raises nothing for a home of nobody
+    existing = next((path for path in ([output] if named else places()) if os.path.lexists(path)), None)
+    written = None
+    with handing_over() as handover:
+        if existing is not None and _fits(existing, source):
+            say(_("Using {inventory}, which lists {origin}.", inventory=existing, origin=source.origin))
+        elif existing == output:
+            problem = _("{output} already exists and does not list {origin}", output=output, origin=source.origin)
+            raise _unusable(problem)
+        else:
+            written = _write(source, output, handover.connect_early)
+        handover.collects = False
+        yield written
+
+
+def _fits(inventory: Path, source: Source) -> bool:
+    """Return whether an inventory has a host of the source. Raises InputError if it contradicts what was typed."""
+    from fleetrecover.inventory.loader import load_fleet
+
+    fleet = load_fleet(inventory)
+    wanted = source.read().rows if source.is_file else [source.host()]
+    listed = [
+        host
+        for each in wanted
+        for host in fleet.hosts
+        if each.address in (host.address, host.etcd_address) and each.port in (None, host.port or fleet.ssh.port or 22)
+    ]
+    for setting, has, typed in _typed_settings(fleet, listed[0], source) if listed else ():
+        if typed and typed != has:
+            raise _unusable(
+                _(
+                    "the {setting} for {address} in {inventory} is {has}, not {typed}",
+                    setting=setting,
+                    address=listed[0].address,
+                    inventory=inventory,
+                    has=has or _("unset"),
+                    typed=typed,
+                )
+            )
+    return bool(listed)
+
+
+def _typed_settings(fleet: Fleet, host: Host, source: Source) -> Iterator[tuple[str, object, object]]:
+    """Yield each setting that the command line can give, with the inventory's value and the typed one."""
+    from fleetrecover.remote.config.settings import TargetResolver
+    from fleetrecover.survey.search import instance_of
+
+    if user := None if source.is_file else source.host().user:
+        yield "user", host.user or fleet.ssh.user or TargetResolver(fleet).target(host).user, user
+    yield "key", host.key or fleet.ssh.key, source.key
+    yield "gateway", host.gateway or fleet.ssh.gateway, source.gateway
+    yield "sudo", str(fleet.ssh.sudo).lower(), "true" if source.sudo else None
+    yield "cluster", fleet.cluster, source.cluster
+    yield "etcd", instance_of(fleet, host), source.instance
+
+
+def _unusable(problem: str) -> InputError:
+    return InputError(
+        _("{problem}; it was not changed", problem=problem),
+        hint=_("name a new file with --inventory FILE, or leave out --from to recover the cluster that it lists"),
+    )
+
+
+def _write(source: Source, output: Path, connect_early: Callable[[Host], None]) -> WrittenInventory | None:
+    """Write the inventory, and return it with the cache for the recovery's survey.
+
+    The wait for dead hosts is the longest part of that survey, so it begins while the given host's WAL is still read.
+    """
+    from fleetrecover.inventory.draft import render, shared
+    from fleetrecover.inventory.from_node import _configured_peers
+    from fleetrecover.survey.reader import ReadCache
+    from fleetrecover.util.files import write_private
+
+    def connect_to_peers(node: NodeFacts) -> None:
+        for address in _configured_peers(node):
+            connect_early(replace(node.host, name=address, address=address))
+
+    memory = ReadCache(on_instances=connect_to_peers)
+    draft = shared(from_file(source) if source.is_file else from_host(source, memory, asks_others=True))
+    write_private(output, render(draft, output))
+    tell_briefly(draft, output)
+    given = None if source.is_file else source.host().address
+    name = next((row.name for row in draft.rows if row.address == given), None)
+    return None if name is None else WrittenInventory(output, draft, name, memory._with_bookmark_only(GIVEN, name))
 
 
 @contextmanager

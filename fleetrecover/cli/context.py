@@ -3,19 +3,19 @@
 from __future__ import annotations
 
 import os
-import select
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass, field
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import typer
 
+from fleetrecover.cli._questions import is_confirmed, unless_the_name
 from fleetrecover.errors import Refused
-from fleetrecover.language import _, counted, told
+from fleetrecover.language import _, counted
 from fleetrecover.report.events import LinedEvents, Lines
 from fleetrecover.report.waits import PatientTransport, Waits
 from fleetrecover.util.signals import sweep
@@ -254,22 +254,14 @@ def ask(cluster: str, yes: str | None) -> None:
             _("confirmation needed, but stdin is not a terminal; nothing was changed"),
             hint=_("run the same command with --yes {cluster}", cluster=cluster),
         )
-    if _answer_to(_('\nType "{cluster}" to continue: ', cluster=visible(cluster))) != cluster:
+    question = _('\nType "{cluster}" to continue: ', cluster=visible(cluster))
+    if not confirmed(question, partial(unless_the_name, cluster)):
         raise Refused(_("not confirmed; nothing was changed"))
 
 
-def _answer_to(question: str) -> str:
-    """Return the line that the operator types, or "" at the end of input."""
-    # Bypass the console: after an interruption it would print its buffered text again.
-    print(told(question), end="", file=sys.stderr)
-    sys.stderr.flush()
-    try:
-        while not select.select([sys.stdin], [], [], 0.5)[0]:
-            pass  # poll, because a Ctrl-C just before a blocking read would be missed
-        answer = input()
-    except EOFError:
-        answer = ""
-        settings.err.print()
+def confirmed(question: str, objection: Callable[[str], str]) -> bool:
+    """Ask a question on the terminal. `objection` returns what is wrong with an answer, or ""."""
+    is_yes = is_confirmed(question, objection, say)
     if settings.waits.view is not None:
         settings.waits.view.answered()
-    return answer.strip()
+    return is_yes

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from pathlib import Path
 from shlex import quote
 from typing import TYPE_CHECKING
 
 from fleetrecover.cli.context import print_json, say, settings
-from fleetrecover.errors import UsageError
+from fleetrecover.errors import InputError, UsageError
 from fleetrecover.flows import offline
 from fleetrecover.flows.session import new_run
 from fleetrecover.language import _
@@ -51,7 +52,7 @@ def diagnose_file(origin: Path, wish: RecoverOptions) -> int:
     from fleetrecover.report.diagnosis import print_diagnosis
 
     _refuse_salvage(wish)
-    found, conclusion = offline.concluded(offline.read(origin), wish)
+    found, conclusion = offline.concluded(_read(origin), wish)
     if settings.json:
         print_json(diagnosis_document(found, conclusion.diagnosis))
     else:
@@ -68,7 +69,20 @@ def plan_file(origin: Path, wish: RecoverOptions) -> tuple[Survey, Diagnosis, Pl
             _("--work-dir must be checked on its node, but --from connects to no node"), hint=_("leave one of them out")
         )
     _refuse_salvage(wish)
-    return offline.plan_of(offline.read(origin), wish, run=new_run(), started=now())
+    return offline.plan_of(_read(origin), wish, run=new_run(), started=now())
+
+
+def _read(origin: Path) -> offline.SavedSurvey:
+    """Read a saved survey. Raises InputError, which says so if `origin` looks like a host, as `recover` takes it."""
+    if not origin.exists() and re.fullmatch(r"[^/]+@[^/]+|[0-9.]+(:[0-9]+)?", str(origin)):
+        raise InputError(
+            _("--from {origin}: this command takes a saved survey, not a host", origin=origin),
+            hint=_(
+                "`{init}` writes the inventory. Then leave --from out",
+                init=f"fleetrecover init --from {quote(str(origin))}",
+            ),
+        )
+    return offline.read(origin)
 
 
 def _refuse_salvage(options: RecoverOptions) -> None:

@@ -23,8 +23,8 @@ SSH_RESPONDED = frozenset({"host-key", "login", "sudo", "no-program", "not-ready
 def resolved(survey: Survey, wish: RecoverOptions) -> RecoverOptions:
     """Return the options with `dead` resolved to host names, and to hexadecimal ids for members without a host.
 
-    An argument is a host name, else a member name, else a member id. Unknown ones are kept for the caller to refuse.
-    The function is idempotent.
+    An argument is a host name, else a member name, else a member id, else a host's address. Unknown ones are kept for
+    the caller to refuse. The function is idempotent.
 
     A run may give a dead member's name to a new member. So that the same command can be repeated, an argument keeps the
     meaning that it had when the run started: while the run is open, and afterwards if it names no member or a host that
@@ -37,7 +37,7 @@ def resolved(survey: Survey, wish: RecoverOptions) -> RecoverOptions:
     # The side that `--survivor` gives up may have the same member ids on other hosts.
     chosen = [node.log.configuration_at_end for node in survey.nodes if node.name == wish.survivor and node.log]
     known = (*(member for each in chosen for member in members_of(survey, each)), *_known_members(survey))
-    found = {word: _resolve_one(survey, word, known, wish.survivor) for word in words}
+    found = {word: _resolve_one(survey, word, known, wish.survivor) or _host_at(survey, word) for word in words}
     members = {(word, to) for word, to in found.items() if to is not None}
     dead = frozenset(found.get(word) or word for word in wish.dead)
     spelt = frozenset((word, to) for word, to in found.items() if to is not None)
@@ -59,6 +59,12 @@ def _resolve_one(survey: Survey, word: str, known: Iterable[ClusterMember], surv
             return past
         return None if member is None else member.host
     return member.host or hex_id(member.id)
+
+
+def _host_at(survey: Survey, address: str) -> str | None:
+    """Return the host that the inventory gives this address; None unless there is exactly one."""
+    hosts = [node.name for node in survey.nodes if address in (node.host.address, node.host.etcd_address)]
+    return hosts[0] if len(hosts) == 1 else None
 
 
 def _may_lose_its_host(survey: Survey, member: ClusterMember, survivor: str | None) -> bool:

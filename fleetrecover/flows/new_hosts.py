@@ -5,6 +5,7 @@ from __future__ import annotations
 import posixpath
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 
 from fleetrecover import bounds
@@ -20,6 +21,7 @@ from fleetrecover.diagnosis.advice import to_get_image
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import FormatError, InputError, Refused, RemoteError, Undetermined
 from fleetrecover.facts import Container, Definition, NodeFacts, Survey
+from fleetrecover.flows._rke_sources import Attached, latest_attachments, rke_sources
 from fleetrecover.inventory.rke_state import etcd_settings
 from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Fleet, Host, Transport
@@ -37,18 +39,12 @@ from fleetrecover.runtime import (
     with_image,
 )
 from fleetrecover.snapshots import definitions
-from fleetrecover.snapshots.advice import reachable
 from fleetrecover.snapshots.archive import Attachments
-from fleetrecover.snapshots.bucket import BucketStore
-from fleetrecover.snapshots.listing import hosts_by_name, list_snapshots
-from fleetrecover.snapshots.store import obtain
-from fleetrecover.snapshots.transfer import silent
-from fleetrecover.survey import _rke_state
+from fleetrecover.survey._rke_state import with_stored_certificates
 from fleetrecover.survey.prerequisites import Bundle, with_donors, with_instances
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.util._secrets import remember
 from fleetrecover.util.parsing import load_json
-from fleetrecover.util.signals import scratch
 
 Source = tuple[OldMember, ...] | RkeEtcd
 """What the new definitions are made from."""
@@ -75,7 +71,7 @@ class DefinitionFinder:
     ) -> dict[str, Made]:
         """Return a definition for each target. `attached` returns the snapshot's attachments. Raises InputError, Refused."""
         if self.source is None:
-            self.source = self._given() or self._left_by_a_run(survey) or self._from_snapshot(survey, attached())
+            self.source = self._given() or self._left_by_a_run(survey) or self._stored(survey, attached())
         if isinstance(self.source, RkeEtcd):
             settings = replace(self.source, image=self.image or self.source.image)
             self._check_rke(settings, targets)
@@ -151,8 +147,8 @@ class DefinitionFinder:
             )
         return None
 
-    def _from_snapshot(self, survey: Survey, attached: Attachments) -> Source:
-        """Use our own record, or else RKE's state file, or else RKE's standard container if `--image` was given."""
+    def _stored(self, survey: Survey, attached: Attachments) -> Source:
+        """Use our own record in the snapshot, or else RKE's state, or else RKE's standard container if `--image` was given."""
         noun, problem = noun_for(survey), attached.problem
         try:
             stored = definitions.parse(attached.members, _("the snapshot"))
@@ -172,12 +168,14 @@ class DefinitionFinder:
                     runtime=stored[0].runtime,
                     kind=kind_of(self.fleet),
                 )
-            source = _("the snapshot's RKE state file")
-            if attached.rke_state and (settings := etcd_settings(load_json(attached.rke_state, source), source)):
-                self._note(_("no host has an etcd {noun}; using the RKE state file in the snapshot", noun=noun))
-                return settings
         except FormatError as error:
             problem = error.message
+        for source in rke_sources(survey, self.transport, lambda: attached):
+            if source.settings is not None:
+                self._note(_("no host has an etcd {noun}; using {source}", noun=noun, source=source.called))
+                return source.settings
+            if source.is_damaged:
+                problem = source.problem
         problem = problem or _("the snapshot does not say how its members were started")
         if self.image:
             self._note(_("{problem}; using RKE1's standard container", problem=problem))
@@ -198,7 +196,7 @@ def survivor_definition(survey: Survey, diagnosis: Diagnosis, finder: Definition
     node = survivor_without_instance(survey, diagnosis)
     if node is None or model_for(survey, node) is not None:
         return None
-    made = finder.definitions(survey, diagnosis.seats, [node], lambda: _latest_attachments(survey, finder.transport))
+    made = finder.definitions(survey, diagnosis.seats, [node], partial(latest_attachments, survey, finder.transport))
     supplied = {*read_bundle(finder.like), *map(posixpath.basename, node.supplied_files)}
     check_ready(survey, finder.transport, made, supplied=supplied)
     if node.data is None or data_places(survey, made).get(node.name, ("", ""))[0] not in (
@@ -213,24 +211,28 @@ def survivor_definition(survey: Survey, diagnosis: Diagnosis, finder: Definition
     return with_flags(made[node.name][0], {"name": name}) if name else made[node.name][0]
 
 
-def with_like_certificates(survey: Survey, transport: Transport, like: Path | None) -> Survey:
-    """Judge the hosts that lack certificates as if those in `--like`, or in the database, were installed. Raises InputError."""
+def with_like_certificates(
+    survey: Survey, transport: Transport, like: Path | None, *, attached: Attached = Attachments
+) -> Survey:
+    """Judge the hosts that lack certificates as if those in `--like`, or stored ones, were installed. Raises InputError."""
     if like is None and (removed := _removed_rke_containers(survey)):
-        return _with_supplied(survey, transport, removed, {})
+        return _with_supplied(survey, transport, removed, {}, attached)
     lacking = [node for node in survey.nodes if node.accessible and (node.donor or files_missing(node))]
     if not lacking:
         return survey
     instances = {node.name: own_container(survey, node) or derived_instance(survey, node) for node in lacking}
     known = {name: each for name, each in instances.items() if each}
     if bundle := read_bundle(like):
-        return _with_supplied(survey, transport, known, bundle)
-    return _rke_state.with_stored_certificates(survey, transport, known)
+        return _with_supplied(survey, transport, known, bundle, attached)
+    return with_stored_certificates(survey, transport, known, rke_sources(survey, transport, attached))
 
 
-def _with_supplied(survey: Survey, transport: Transport, instances: Mapping[str, Container], bundle: Bundle) -> Survey:
-    """Read what these instances lack, and look for it in `bundle`, then on other hosts, then in the database."""
+def _with_supplied(
+    survey: Survey, transport: Transport, instances: Mapping[str, Container], bundle: Bundle, attached: Attached
+) -> Survey:
+    """Read what these instances lack, and look for it in `bundle`, then on other hosts, then in RKE's sources."""
     survey = with_donors(with_instances(survey, transport, instances, bundle), transport)
-    return _rke_state.with_stored_certificates(survey, transport, instances)
+    return with_stored_certificates(survey, transport, instances, rke_sources(survey, transport, attached))
 
 
 def _removed_rke_containers(survey: Survey) -> dict[str, Container]:
@@ -253,13 +255,22 @@ def _removed_rke_containers(survey: Survey) -> dict[str, Container]:
     return found
 
 
-def with_definitions(survey: Survey, transport: Transport, made: Mapping[str, Definition], like: Path | None) -> Survey:
+def with_definitions(
+    survey: Survey,
+    transport: Transport,
+    made: Mapping[str, Definition],
+    like: Path | None,
+    *,
+    attached: Attached = Attachments,
+) -> Survey:
     """Read what the hosts lack for these definitions. A survey cannot know that while no host has an instance."""
     instances = {name: future_instance(survey, survey.node(name), definition) for name, definition in made.items()}
-    return _with_supplied(survey, transport, instances, read_bundle(like))
+    return _with_supplied(survey, transport, instances, read_bundle(like), attached)
 
 
-def with_survivor_definition(survey: Survey, diagnosis: Diagnosis, finder: DefinitionFinder) -> Survey:
+def with_survivor_definition(
+    survey: Survey, diagnosis: Diagnosis, finder: DefinitionFinder, *, attached: Attached = Attachments
+) -> Survey:
     """Return `with_definitions` for the survivor's new definition, and for those that the other hosts will derive from it."""
     if diagnosis.definition is None:
         return survey
@@ -268,7 +279,7 @@ def with_survivor_definition(survey: Survey, diagnosis: Diagnosis, finder: Defin
         instance = own_container(future, node) or derived_instance(future, node)
         if node.accessible and instance is not None and instance.spec is not None:
             made[node.name] = instance.spec
-    return with_definitions(survey, finder.transport, made, finder.like)
+    return with_definitions(survey, finder.transport, made, finder.like, attached=attached)
 
 
 def places_like(survey: Survey, finder: DefinitionFinder) -> dict[str, tuple[str, str]]:
@@ -276,19 +287,6 @@ def places_like(survey: Survey, finder: DefinitionFinder) -> dict[str, tuple[str
     if finder.like is None or any(node.containers for node in survey.nodes):
         return {}
     return data_places(survey, finder.definitions(survey, (), [n for n in survey.nodes if n.accessible], Attachments))
-
-
-def _latest_attachments(survey: Survey, transport: Transport) -> Attachments:
-    try:
-        row = list_snapshots(reachable(survey.fleet, survey), transport, newest=1).newest
-        if row is None:
-            return Attachments(problem=_("no snapshot says how it was started"))
-        bucket = BucketStore(survey.fleet.s3, silent, transport) if survey.fleet.s3 else None
-        with scratch() as directory:
-            found = obtain(row, hosts_by_name(survey.fleet.hosts), transport, directory, silent, bucket)
-    except (InputError, Refused) as error:
-        return Attachments(problem=error.message)
-    return found.attachments or Attachments()
 
 
 def check_ready(
@@ -338,7 +336,8 @@ def check_ready(
         "; ",
         (_("{name} lacks {items}", name=name, items=joined(", ", items)) for name, items in missing.items() if items),
     )
+    unfit = dict.fromkeys(filter(None, (survey.node(name).stored_state_problem for name in made)))
     raise Refused.unchanged(
-        _("etcd could not start on the new hosts: {listed}", listed=listed),
+        _("etcd could not start on the new hosts: {listed}", listed=joined(". ", [listed, *unfit])),
         hint=_("{steps}, then run the same command again", steps=joined(_(" and "), steps)),
     )

@@ -5,12 +5,14 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 
 from fleetrecover import __version__
 from fleetrecover.apply.events import Events
 from fleetrecover.checks.kubernetes import with_kubernetes
 from fleetrecover.cluster._disks import with_disks_given_up
+from fleetrecover.cluster.certificates import files_missing
 from fleetrecover.cluster.declared_dead import resolved, ssh_responds
 from fleetrecover.cluster.histories import possibly_ahead
 from fleetrecover.cluster.interrupted import close_stale
@@ -23,9 +25,11 @@ from fleetrecover.diagnosis.kubernetes import judge_kubernetes
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.reachability import UNACCOUNTED, refuse_living_dead
 from fleetrecover.errors import InputError, Refused, Undetermined
-from fleetrecover.facts import Survey, WorkDir
+from fleetrecover.facts import NodeFacts, Survey, WorkDir
 from fleetrecover.flows._journaled import with_removals
 from fleetrecover.flows._lost_writes import with_lost_keys
+from fleetrecover.flows._refusal import refusal_of
+from fleetrecover.flows._rke_sources import latest_attachments
 from fleetrecover.flows.new_hosts import (
     DefinitionFinder,
     places_like,
@@ -44,6 +48,7 @@ from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.records.journal import journaled_revision
 from fleetrecover.snapshots import advice
+from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.snapshots.fuller import with_fuller_snapshots
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kubernetes import query_control_plane
@@ -85,13 +90,15 @@ def look(
         if run is None:
             diagnosis = with_lost_keys(survey, means.transport, with_snapshots(means, survey, diagnosis))
         try:
-            refuse(diagnosis)
+            refuse(diagnosis, survey=survey)
         except Undetermined as refusal:
             refusal.silent = _blocked_only_by(survey, wish, diagnosis)
+            refusal.reasons = tuple(node.problem.message for node in map(survey.node, refusal.silent) if node.problem)
             raise
         finder = _finder(means.fleet, means.transport, wish, means.events if run is None else None)
         diagnosis = replace(diagnosis, definition=survivor_definition(survey, diagnosis, finder))
-        survey = with_survivor_definition(survey, diagnosis, finder)
+        attached = partial(_attachments, survey, means.transport, means.memory)
+        survey = with_survivor_definition(survey, diagnosis, finder, attached=attached)
         work = look_at_work_dir(means, wish, survey, diagnosis)
         if diagnosis.remedy is Remedy.RESET:
             current = diagnosis.open_run.run if diagnosis.open_run else run
@@ -123,7 +130,7 @@ def look_after_stop(env: RecoverEnvironment, options: RecoverOptions) -> LastLoo
         survey=survey, findings=diagnosis.findings, if_gone=offer_dead(survey, diagnosis.seats, options.dead)
     )
     try:
-        refuse(diagnosis)
+        refuse(diagnosis, survey=survey)
     except (Refused, Undetermined) as refusal:
         return replace(last, refusal=refusal)
     return last
@@ -142,7 +149,7 @@ def planned(
     """Make the plan for a diagnosis without querying any node; None if there is nothing to do. Raises Undetermined,
     Refused.
     """
-    refuse(diagnosis)
+    refuse(diagnosis, survey=survey)
     if diagnosis.remedy is Remedy.NONE:
         return survey, diagnosis, None
     tool = f"fleetrecover {__version__}"
@@ -168,9 +175,21 @@ def survey_for(
     if any(node.data is None or places[node.name][0] != node.data.path for node in map(survey.node, places)):
         memory.places = places
         survey = settled_survey(fleet, transport, sleep, memory)
-    survey = with_like_certificates(survey, transport, Path(wish.like) if wish.like else None)
+    attached = partial(_attachments, survey, transport, memory)
+    survey = with_like_certificates(survey, transport, Path(wish.like) if wish.like else None, attached=attached)
     survey = with_fuller_snapshots(survey, transport, memory)
     return with_runs(examined(survey, transport, effective(wish, survey), memory), wish)
+
+
+def _attachments(survey: Survey, transport: Transport, memory: ReadCache) -> Attachments:
+    """Return what is stored with the latest snapshot. Its download may delay a recovery only for a host that has data."""
+    if memory.attached is None and any(node.has_member and _lacks_certificates(node) for node in survey.nodes):
+        memory.attached = latest_attachments(survey, transport)
+    return memory.attached or Attachments()
+
+
+def _lacks_certificates(node: NodeFacts) -> bool:
+    return not node.containers or bool(files_missing(node))
 
 
 def _finder(
@@ -246,17 +265,10 @@ def effective(wish: RecoverOptions, survey: Survey) -> RecoverOptions:
     return replace(wish, dead=wish.dead | remembered)
 
 
-def refuse(diagnosis: Diagnosis) -> None:
-    """Raise Refused or Undetermined if the diagnosis allows no safe action."""
-    forbids = diagnosis.refusal
-    if forbids is not None:
-        raise Refused.unchanged(forbids.message, hint=forbids.advice or None)
-    if diagnosis.remedy is not Remedy.BLOCKED:
-        return
-    hint = diagnosis.cause.advice if diagnosis.cause else None
-    if diagnosis.verdict is Verdict.UNDETERMINED:
-        raise Undetermined.unchanged(diagnosis.why, hint=hint)
-    raise Refused.unchanged(diagnosis.why, hint=hint)
+def refuse(diagnosis: Diagnosis, *, survey: Survey | None = None) -> None:
+    """Raise Refused or Undetermined if the diagnosis allows no safe action. With `survey`, name all that the hosts lack."""
+    if (refusal := refusal_of(diagnosis, survey)) is not None:
+        raise refusal
 
 
 def concluded(

@@ -444,6 +444,7 @@ class RecoveryRun:
             exit_code=_exit_code_after(conclusion) if outcome == "recovered" else 0,
             next=self.what_remains(survey, seen, plan, conclusion),
             guard=self._left_out.guard,
+            has_backups=any(each.original or each.elsewhere for node in seen.nodes for each in node.keeps),
             method=self.method,
             excluded=(*(each for each in self.excluded if each.host not in failed), *_excluded(failed)),
             revision=confirmed.revision,

@@ -82,7 +82,7 @@ class _Restore(Flow[RestorePlan, RestoreReport]):
     def begun(self, seen: Observation[RestorePlan]) -> Mapping[str, Any]:
         plan = seen.plan
         return {
-            "snapshot": plan.chosen.name,
+            "snapshot": plan.chosen.called,
             "taken": plan.chosen.taken,
             "bump": plan.bump,
             "remedy": KIND,

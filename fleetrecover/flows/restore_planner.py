@@ -6,6 +6,7 @@ import posixpath
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -37,6 +38,7 @@ from fleetrecover.errors import (
     Undetermined,
 )
 from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.flows._rke_sources import attachments_of
 from fleetrecover.flows.history import history_reader
 from fleetrecover.flows.new_hosts import DefinitionFinder, check_ready, with_definitions, with_like_certificates
 from fleetrecover.flows.salvage import more_than_a_restore, with_crash_loops
@@ -113,13 +115,15 @@ class RestorePlanner:
     finder: DefinitionFinder | None = None
     places: Mapping[str, tuple[str, str]] = field(default_factory=dict)
     later_writes: tuple[str, ...] | None = None
+    attached: Attachments | None = field(default=None, kw_only=True)
 
     def look(self, run: str, token: str) -> tuple[Survey, RestorePlan]:
         """Survey the hosts and make the plan. An empty `run` gets a new id. Raises Refused, Undetermined."""
         survey = take_survey(self.means.fleet, self.means.transport, memory=ReadCache(places=self.places))
         refuse_without_rights(survey.nodes)
         survey = with_crash_loops(survey, self.means.transport)
-        survey = with_like_certificates(survey, self.means.transport, self.wanted.like)
+        transport, like, attached = self.means.transport, self.wanted.like, partial(self.attachments, survey)
+        survey = with_like_certificates(survey, transport, like, attached=attached)
         with unless_held(self.means, survey):
             fresh = run or new_run(survey)
             inputs = self.inputs(survey, fresh)
@@ -128,7 +132,7 @@ class RestorePlanner:
                 self.places = places  # The survey read the default data directory, which these definitions do not use.
                 return self.look(run, token)
             made = {name: definition for name, (definition, __) in inputs.definitions.items()}
-            survey = with_definitions(survey, self.means.transport, made, self.wanted.like) if made else survey
+            survey = with_definitions(survey, transport, made, like, attached=attached) if made else survey
             return survey, self.plan(survey, inputs, fresh, token)
 
     def inputs(self, survey: Survey, run: str) -> RestoreInputs:
@@ -268,6 +272,7 @@ class RestorePlanner:
             by_file_time=taken is None,
             unchecked=content.state is SnapshotState.UNCHECKED,
             encrypted=values.encrypted,
+            file=self.file.name if self.file.original and self.file.name not in name else "",
         )
         return self.chosen
 
@@ -392,14 +397,20 @@ class RestorePlanner:
         return self.finder.definitions(survey, seats, targets, lambda: self.attachments(survey))
 
     def attachments(self, survey: Survey) -> Attachments:
-        """Return what is stored with the snapshot. The copy that a resumed restore takes from a node has none."""
+        """Return what is stored with the snapshot. It is read once."""
+        if self.attached is None:
+            self.attached = self._read_attachments(survey)
+        return self.attached
+
+    def _read_attachments(self, survey: Survey) -> Attachments:
+        """The copy that a resumed restore takes from a node has no attachments, so the original is fetched for them."""
         if self.file is not None and self.file.attachments is not None:
-            return self.file.attachments
+            return attachments_of(survey, self.means.transport, self.file)
         if named_member(survey, self.wanted.snapshot) is not None:
             return Attachments()
         try:
             with scratch() as directory:
-                return self.from_stores(survey, None, directory)[1].attachments or Attachments()
+                return attachments_of(survey, self.means.transport, self.from_stores(survey, None, directory)[1])
         except (InputError, Refused) as error:
             return Attachments(problem=error.message)
 

@@ -37,7 +37,7 @@ class Draft:
     """A draft inventory. `notes` are for the operator who reviews it.
 
     `candidates` are hosts that may belong to the cluster, and are written as comments. `snapshot` is the one to restore if
-    the queried host has nothing else.
+    the queried host has nothing else. `routine` are those of the notes that call for no action.
     """
 
     cluster: str
@@ -48,6 +48,11 @@ class Draft:
     s3: Mapping[str, Any] = field(default_factory=dict)
     candidates: tuple[HostRow, ...] = field(default=(), kw_only=True)
     snapshot: str = field(default="", kw_only=True)
+    routine: tuple[str, ...] = field(default=(), kw_only=True, compare=False)
+
+    def with_routine_note(self, note: str) -> Draft:
+        """Return the draft with one more note that calls for no action."""
+        return replace(self, notes=(*self.notes, note), routine=(*self.routine, note))
 
 
 KUBEADM_SNAPSHOTS = "/var/backups/etcd"

@@ -8,9 +8,9 @@ from dataclasses import replace
 from fleetrecover.cluster.members import host_of_url, own_id
 from fleetrecover.errors import InputError
 from fleetrecover.etcd.membership import Member
-from fleetrecover.facts import NodeFacts
+from fleetrecover.facts import Container, NodeFacts
 from fleetrecover.inventory.draft import Draft, HostRow, unique_name
-from fleetrecover.language import _, joined
+from fleetrecover.language import _, formatted, joined
 from fleetrecover.runtime import is_rancher
 
 _THIS_HOST = ("localhost", "127.0.0.1", "::1", "0.0.0.0")
@@ -42,36 +42,57 @@ def from_node(node: NodeFacts, cluster: str, *, answering: Collection[str] = ())
             row = _on_this_host(node, row)
             has_own_row = True
         rows.append(row)
-    notes = [
-        _("{hosts}: read on {address} from {origin}", hosts=_named(rows), address=node.host.address, origin=origin)
-    ]
+    read = _("{hosts}: read on {address} from {origin}", hosts=_named(rows), address=node.host.address, origin=origin)
+    is_current = bool(node.members or _in_wal(node))
+    draft = Draft(cluster, tuple(rows), ssh=_login(node), notes=(read,), routine=(read,) if is_current else ())
     if any(row.address != node.host.address for row in rows):
-        notes.append(_("the addresses are etcd's peer addresses. Check that SSH can reach them"))
+        draft = draft.with_routine_note(_("the addresses are etcd's peer addresses. Check that SSH can reach them"))
         if node.lost_addresses or node.lost_peer_addresses:
-            notes.append(
-                _(
-                    "{address} no longer has its peer address, so the others may have moved too",
-                    address=node.host.address,
-                )
+            moved = _(
+                "{address} no longer has its peer address, so the others may have moved too", address=node.host.address
             )
-    draft = Draft(cluster, tuple(rows), ssh=_login(node), notes=tuple(notes))
+            draft = replace(draft, notes=(*draft.notes, moved))
     if not has_own_row:
         draft = _with_given_host(draft, node)
     for container in node.containers:
         if container.config is not None:
             named = _addresses(container.config.initial_cluster.items())
-            draft = _with_answering(draft, [(name, address) for name, address in named if address in answering])
+            # Former members whose etcd still runs may be serving with more data than the queried host.
+            why = _("not among those members, but this cluster's etcd answers there")
+            draft = _with_hosts(draft, named, answering, why)
             draft = _with_candidates(draft, node, named, _("--initial-cluster of {name}", name=container.name))
     return draft
 
 
-def from_snapshot(node: NodeFacts, cluster: str, snapshot: str, members: Sequence[Member]) -> Draft:
-    """Draft the inventory of a node that has no etcd, but a snapshot. That snapshot's members become comments."""
+def from_snapshot(
+    node: NodeFacts, cluster: str, snapshot: str, members: Sequence[Member], *, others: Sequence[NodeFacts] = ()
+) -> Draft:
+    """Draft the inventory of a node that has no etcd, but a snapshot.
+
+    That snapshot's members become comments, unless they are among `others` and are empty or have such a member's data.
+    """
     row = HostRow(unique_name(node.hostname or node.host.address, set()), node.host.address)
     note = _("{host}: given with --from. It has no etcd data, but the snapshot {name}", host=row.name, name=snapshot)
     draft = Draft(cluster, (row,), ssh=_login(node), notes=(note,), snapshot=snapshot)
     named = _addresses((member.name, member.peer_urls) for member in members)
+    taking_part = {each.host.address for each in others if _is_empty(each) or own_id(each) in {m.id for m in members}}
+    draft = _with_hosts(draft, named, taking_part, _("named by the snapshot"))
     return _with_candidates(draft, node, named, _("snapshot {name}", name=snapshot))
+
+
+def _is_empty(node: NodeFacts) -> bool:
+    is_read = node.accessible and node.data is not None and not node.data.forbidden and node.data.absent is None
+    return is_read and not node.has_member and not node.members
+
+
+def members_on_host(node: NodeFacts) -> list[Container]:
+    """Return the node's instances whose names are all in the `--initial-cluster` of one of them."""
+    named = {each.etcd_name: each for each in node.theirs}
+    clusters = [each.config.initial_cluster for each in node.theirs if each.config is not None]
+    members: list[Container] = max(
+        ([named[n] for n in sorted(each) if n in named] for each in clusters), key=len, default=[]
+    )
+    return list({each.data_path or each.id: each for each in members}.values())  # a leftover may have the same data
 
 
 def _configured_peers(node: NodeFacts) -> set[str]:
@@ -122,14 +143,14 @@ def _with_given_host(draft: Draft, node: NodeFacts) -> Draft:
     return replace(draft, rows=(*draft.rows, row), notes=(*draft.notes, note))
 
 
-def _with_answering(draft: Draft, named: Sequence[tuple[str, str]]) -> Draft:
-    """Add the former members whose etcd still runs. They may be serving with more data than the queried host."""
-    names, addresses = {row.name for row in draft.rows}, {row.address for row in draft.rows}
-    rows = [HostRow(unique_name(name.removeprefix("etcd-"), names), at) for name, at in named if at not in addresses]
+def _with_hosts(draft: Draft, named: Sequence[tuple[str, str]], addresses: Collection[str], why: str) -> Draft:
+    """Add those of the `named` members that have one of these addresses."""
+    names, listed = {row.name for row in draft.rows}, {row.address for row in draft.rows}
+    new = {address: name for name, address in named if address in addresses and address not in listed}
+    rows = [HostRow(unique_name(name.removeprefix("etcd-"), names), address) for address, name in new.items()]
     if not rows:
         return draft
-    note = _("{hosts}: not among those members, but this cluster's etcd answers there", hosts=_named(rows))
-    return replace(draft, rows=(*draft.rows, *rows), notes=(*draft.notes, note))
+    return replace(draft, rows=(*draft.rows, *rows), notes=(*draft.notes, formatted("{}: {}", _named(rows), why)))
 
 
 def _with_candidates(draft: Draft, node: NodeFacts, named: Sequence[tuple[str, str]], origin: str) -> Draft:
@@ -140,6 +161,7 @@ def _with_candidates(draft: Draft, node: NodeFacts, named: Sequence[tuple[str, s
     rows = []
     for name, address in named:
         if address not in addresses and not _same(node, address):
+            addresses.add(address)  # a database that etcd 3.2 has restored lists its former members too
             rows.append(HostRow(unique_name(name.removeprefix("etcd-"), names), address))
     if not rows:
         return draft
@@ -169,7 +191,7 @@ def _members(node: NodeFacts) -> tuple[list[tuple[str, str]], str]:
     if logged := _in_wal(node):
         moved = _new_peer_urls(node)
         kept = [(each.name, moved.get(each.name, each.peer_urls)) for each in logged]
-        return _addresses(kept), "the WAL"
+        return _addresses(kept), _("the WAL")
     for container in node.containers:
         if container.config is not None and container.config.initial_cluster:
             configured = [(name, list(urls)) for name, urls in container.config.initial_cluster.items()]

@@ -291,7 +291,9 @@ def hand_over_stage(ctx: PlanContext, joined: Sequence[tuple[NodeFacts, bool]], 
                 spec = spec or joiner_definition(ctx, node, contact)[0]
                 steps.append(Reopen(node.name, paths, data, spec, ctx.instance_name(node)))
                 steps.append(RestorePolicy(node.name, paths, data, ctx.instance_name(node), policy))
-    return stage("settle", _("Switch back to the original containers"), [steps])
+    has_originals = any(isinstance(step, StartOriginal) for step in steps)
+    title = _("Switch back to the original containers") if has_originals else _("Make the new members permanent")
+    return stage("settle", title, [steps])
 
 
 def image_id_of(survey: Survey, chief: NodeFacts) -> str:

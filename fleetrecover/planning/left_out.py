@@ -48,9 +48,13 @@ def note_second_cluster(ctx: PlanContext, *, rebuilds: bool) -> tuple[str, ...]:
     if len(dropped) < quorum(len(voters)) and len(hosts) < quorum(len(ctx.survey.nodes)):
         return ()
     outside = (*hosts, *(member.label for member in dropped if member.host is None))
-    warning = second_cluster_warning(outside)
-    ctx.notes.append(_("{warning}. Bring them back only as the last screen says", warning=warning))
+    ctx.notes.append(second_cluster_note(outside))
     return outside
+
+
+def second_cluster_note(names: Sequence[str]) -> str:
+    """Return that warning as a plan has it."""
+    return _("{warning}. Bring them back only as the last screen says", warning=second_cluster_warning(names))
 
 
 def second_cluster_warning(names: Sequence[str]) -> str:

@@ -44,6 +44,12 @@ class ChosenSnapshot:
     by_file_time: bool = False
     unchecked: bool = False
     encrypted: Mapping[str, int] = field(default_factory=dict, hash=False)
+    file: str = field(default="", kw_only=True, compare=False)  # the file that `name` has led to, if it says more
+
+    @property
+    def called(self) -> str:
+        """The snapshot's name for a reader. `name` may be "latest" or a hash, which a resumed restore repeats."""
+        return self.file or self.name
 
 
 @dataclass(frozen=True)

@@ -70,11 +70,12 @@ class RecoveryReport:
     outside: tuple[str, ...] = field(default=(), kw_only=True)  # the voters that have no host in the inventory
     unreachable: tuple[str, ...] = field(default=(), kw_only=True)  # the other hosts in `left_out` that did not respond
     guard: str = field(default="", kw_only=True)  # why it did not continue without the hosts in `failures`
+    has_backups: bool = field(default=False, kw_only=True)  # a node has one, of this run or of an earlier one
 
     @property
     def keeps(self) -> bool:
-        """Whether the run left a backup of a container or of data."""
-        return any(outcome.ok and outcome.step in _KEEPING for outcome in self.outcomes)
+        """Whether the nodes have a backup of a container or of data."""
+        return self.has_backups or any(outcome.ok and outcome.step in _KEEPING for outcome in self.outcomes)
 
 
 _KEEPING = frozenset({"Fence", "KeepData", "KeepElsewhere", "AdoptRestored"})

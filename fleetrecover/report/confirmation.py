@@ -63,6 +63,12 @@ def print_summary(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan
         print_labelled(out, label, lines)
 
 
+def print_risks(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
+    """Print the summary's lines on data loss and rollback."""
+    print_labelled(out, _("Data loss"), data_loss(survey, diagnosis))
+    print_labelled(out, _("Rollback"), [_rollback(plan)])
+
+
 def consequences(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> list[tuple[str, list[str]]]:
     """Return the labelled lines of the summary."""
     return [
@@ -194,7 +200,7 @@ def restore_word(survey: Survey, plan: RestorePlan) -> tuple[tuple[str, str], ..
             _("Snapshot"),
             _(
                 "{snapshot} from {source}, revision {revision}, on {targets}",
-                snapshot=chosen.name,
+                snapshot=chosen.called,
                 source=chosen.source,
                 revision=chosen.revision,
                 targets=_names(plan.targets, "host"),

@@ -27,7 +27,7 @@ from fleetrecover.planning.plan import Plan
 from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.report._locks import print_leased
 from fleetrecover.report.advice import advice_for, without_recover
-from fleetrecover.report.confirmation import left_out_rows
+from fleetrecover.report.confirmation import left_out_rows, print_risks
 from fleetrecover.report.data_loss import after_recovery
 from fleetrecover.report.fit import Cut, fitting
 from fleetrecover.report.losses import print_all, print_objects
@@ -179,6 +179,7 @@ def print_plan_heading(out: Console, plan: Plan) -> None:
 def print_plan(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *, commands: bool = True) -> None:
     """Print every step with its commands, its checks and how it is undone."""
     print_plan_heading(out, plan)
+    print_risks(out, survey, diagnosis, plan)
     stages = [*plan.stages, *([plan.closing] if plan.closing else [])]
     if commands:
         print_stages(out, stages)
@@ -339,6 +340,9 @@ def print_report(out: Console, report: RecoveryReport, *, whole: bool = False) -
         return
     if report.judgement is not None:
         print_verification(out, report.judgement, whole=whole, dead=report.dead)
+    # `clean` refuses until every host is a member.
+    print_follow_up(out, report.run, backups=report.outcome == "recovered" and report.keeps and not report.left_out)
+    out.print()
     prose(out, _result(report), then="  ", style="bold")
     if whole:
         print_times(out, report.seconds_to_writable, report.seconds_to_whole)
@@ -346,8 +350,8 @@ def print_report(out: Console, report: RecoveryReport, *, whole: bool = False) -
         prose(out, line, then="  ")
     if warning := revision_warning(report.revision):
         prose(out, warning, then="  ", style="bold yellow")
-    backups = report.outcome == "recovered" and bool(report.keeps)
-    print_follow_up(out, report.run, backups=backups, complete=not report.left_out, remaining=report.next)
+    if report.next:
+        prose(out, with_line_breaks(report.next), then="")
 
 
 def print_times(out: Console, writable: float | None, complete: float | None) -> None:
@@ -361,7 +365,7 @@ def print_follow_up(out: Console, run: str, *, backups: bool, complete: bool = T
     short = short_id(run)
     prose(out, f"`fleetrecover report {short} --html report.html`", first=padded(_("Report:"), 17), then=" " * 17)
     if backups:
-        clean = f"`fleetrecover clean {short}`"
+        clean = "`fleetrecover clean --finished`"
         if not complete:  # `clean` refuses until then
             clean = _("{command} (once every host is a member)", command=clean)
         prose(out, padded(_("Delete backups:"), 17) + clean, then=" " * 17)
@@ -372,23 +376,25 @@ def print_follow_up(out: Console, run: str, *, backups: bool, complete: bool = T
 
 def print_verification(out: Console, verification: Verification, *, whole: bool, dead: Sequence[str] = ()) -> None:
     """Print how many checks passed, and the others. `whole` lists every check. `dead` hosts share one line."""
-    checks = verification.checks
+    # A check that lacks only the dead hosts has nothing to say.
+    checks = [
+        check
+        for check in verification.checks
+        if not (check.status == "unknown" and check.unseen and set(check.unseen) <= set(dead))
+    ]
     statuses = [check.status for check in checks]
-    passed = _(
+    line = _(
         "Verify: {passed_count} of {checks_count} checks passed",
         passed_count=statuses.count("ok"),
         checks_count=len(checks),
     )
-    unknown = statuses.count("unknown")
-    prose(out, passed + (_(", {count} unknown", count=unknown) if unknown else ""))
-    others = []
-    for check in checks:
-        lacks_only_dead = check.status == "unknown" and bool(check.unseen) and set(check.unseen) <= set(dead)
-        if check.status != "ok" and not lacks_only_dead:
-            others.append(check)
-    print_judgement(out, replace(verification, checks=tuple(checks if whole else others)))
+    if unknown := statuses.count("unknown"):
+        line += _(", {count} unknown", count=unknown)
     if dead:
-        prose(out, _("Declared dead, and not checked: {hosts}", hosts=", ".join(dead)), then="  ")
+        line = joined(". ", [line, _("Declared dead, and not checked: {hosts}", hosts=", ".join(dead))])
+    prose(out, line, then="  ")
+    shown = verification.checks if whole else tuple(check for check in checks if check.status != "ok")
+    print_judgement(out, replace(verification, checks=shown))
 
 
 def _result(report: RecoveryReport) -> str:
@@ -402,6 +408,14 @@ def _result(report: RecoveryReport) -> str:
         )
     if report.cause_remains:
         return _("{members} of {hosts} members are available, but the cause remains.", members=members, hosts=total)
+    failed = [name for name in report.missing if any(each.node == name and not each.ok for each in report.outcomes)]
+    if failed and report.remedy is Remedy.REPAIR:
+        return _(
+            "Not added: {failed}. {members} of {hosts} members are healthy.",
+            failed=", ".join(failed),
+            members=members,
+            hosts=total,
+        )
     hashes = _(", hashes match") if report.judgement.hash_equal and members > 1 else ""
     raised = _(" (raised)") if report.revision is not None and report.revision.bump else ""
     return _(

@@ -46,7 +46,7 @@ def data_loss(survey: Survey, diagnosis: Diagnosis) -> list[str]:
     )
     result = _("yes (you chose the survivor)") if chosen else possible
     outdated = [_("This data is outdated: {removal}.", removal=choice.outdated)] if choice.outdated else []
-    return [result, *chosen, *outdated, *_damage(choice), window.text, *_reasons(survey, diagnosis, choice)]
+    return [result, *chosen, *outdated, *_damage(choice), window.text, *_reasons(survey, diagnosis, choice, window)]
 
 
 def _of_a_start(survey: Survey, diagnosis: Diagnosis) -> list[str]:
@@ -113,16 +113,15 @@ def _damage(choice: Choice) -> list[str]:
     return [_("On {survivor}, {loss}.", survivor=choice.survivor, loss=loss) for loss in choice.damage]
 
 
-def _reasons(survey: Survey, diagnosis: Diagnosis, choice: Choice) -> list[str]:
+def _reasons(survey: Survey, diagnosis: Diagnosis, choice: Choice, window: LossWindow) -> list[str]:
     if not choice.missing:
         return [_("Reason: {doubt}.", doubt=doubt) for doubt in choice.doubts if not choice.damage]
     present = {member.label for member in diagnosis.seats if member.host and survey.node(member.host).has_member}
     if present.issuperset(choice.missing):
         return []
-    return [
-        _("Any writes committed without {survivor} are lost.", survivor=choice.survivor),
-        _("If a missing disk still exists, reattach it before you recover."),
-    ]
+    which = _("Any writes committed without {survivor} are lost.", survivor=choice.survivor)
+    reattach = _("If a missing disk still exists, reattach it before you recover.")
+    return [which, reattach] if window.last_write is None else [reattach]
 
 
 def after_recovery(choice: Choice | None, window: LossWindow | None = None) -> Sequence[str]:

@@ -15,6 +15,7 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.advice import is_rke
 from fleetrecover.diagnosis.finding import Finding, Severity, type_of
 from fleetrecover.diagnosis.result import NOT_CHECKED, Diagnosis, Verdict
+from fleetrecover.diagnosis.rules.certificates import BAD_FILE
 from fleetrecover.diagnosis.rules.instances import CRASH_LOOP
 from fleetrecover.diagnosis.rules.replicas import POSSIBLE_LOSS
 from fleetrecover.diagnosis.suggestions import RECOVER, Rerun
@@ -362,6 +363,8 @@ def print_question(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Pla
         print_plan(out, survey, diagnosis, plan)
         out.print()
     findings = [] if whole else [each for each in _beside_data_loss(diagnosis) if _bears_on_the_plan(each)]
+    supplied = {node.name for node in survey.nodes if node.supplied_files}  # the plan's note names them
+    findings = [each for each in findings if not (each.code == BAD_FILE.code and each.node in supplied)]
     findings = [replace(each, advice="") if _advises_this_run(each) else each for each in findings]
 
     def show(to: Console, cut: Cut) -> None:

@@ -31,7 +31,7 @@ h1 { font-size: 1.5rem; } h2 { font-size: 1.15rem; margin-top: 2rem; } h3 { font
 table { border-collapse: collapse; width: 100%; margin: .5rem 0 1rem; }
 th, td { text-align: left; vertical-align: top; padding: .3rem .6rem; border-bottom: 1px solid var(--rule); }
 .long { overflow-wrap: anywhere; } th { font-weight: 600; color: var(--soft); }
-tbody th, table > tr > th { white-space: nowrap; width: 11rem; } td { min-width: 3.5rem; }
+tbody th, table > tr > th { white-space: nowrap; width: 11rem; } td { min-width: 3.5rem; } .time { white-space: nowrap; }
 code, pre { font: 13px/1.4 ui-monospace, monospace; } pre { white-space: pre-wrap; overflow-wrap: anywhere; margin: .2rem 0; }
 .ok { color: var(--good); } .bad { color: var(--bad); font-weight: 600; } .doubt { color: var(--doubt); }
 .lead { font-size: 1.05rem; } details { margin: .2rem 0; } summary { cursor: pointer; color: var(--soft); }
@@ -211,7 +211,8 @@ def _acts(body: Element, acts: Sequence[StepRecord]) -> None:
     stage = None
     for act in acts:
         row = SubElement(table, "tr")
-        for cell in (act.at, act.stage if act.stage != stage else "", act.node, name_of(act.step)):
+        SubElement(row, "td", {"class": "time"}).text = act.at
+        for cell in (act.stage if act.stage != stage else "", act.node, name_of(act.step)):
             SubElement(row, "td").text = cell
         stage = act.stage
         SubElement(row, "td").text = "" if act.seconds is None else f"{act.seconds:.1f}"

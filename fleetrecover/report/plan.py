@@ -12,9 +12,11 @@ from rich.console import Console
 from rich.markup import escape
 
 from fleetrecover.cluster.instances import own_container
+from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.facts import Definition, Survey
 from fleetrecover.language import Translated, _, formatted, told
 from fleetrecover.planning.plan import Plan
+from fleetrecover.report.confirmation import print_risks
 from fleetrecover.report.console import print_plan_heading, print_plan_notes
 from fleetrecover.report.tables import prose
 from fleetrecover.runtime import runtime_of
@@ -26,9 +28,11 @@ _CONTAINER_ID = re.compile(r"(?<= )([0-9a-f]{12})[0-9a-f]{52}\b")
 _OUR_LABEL = "--label=fleetrecover."
 
 
-def print_outline(out: Console, survey: Survey, plan: Plan) -> None:
+def print_outline(out: Console, survey: Survey, plan: Plan, *, diagnosis: Diagnosis | None = None) -> None:
     """Print the plan for review. `print_plan` has the exact scripts, with their guards and checks."""
     print_plan_heading(out, plan)
+    if diagnosis is not None:
+        print_risks(out, survey, diagnosis, plan)
     stages = [*plan.stages, *filter(None, [plan.closing])]
     roots = sorted({step.paths.keep_root for stage in stages for step in stage.steps})
     legend = _(

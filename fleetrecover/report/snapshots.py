@@ -71,8 +71,8 @@ _CATALOGUE = (
 )
 _BRIEF = (
     Column(_("name")),
-    Column(_("taken (UTC)"), 1),
-    Column(_("would lose"), 2, droppable=True),
+    Column(_("taken (UTC)"), 2, droppable=True),
+    Column(_("would lose"), 1),
     Column(_("nodes"), 3, droppable=True),
     Column("revision", 4, droppable=True),
     Column(_("database"), 5, droppable=True),

@@ -142,7 +142,7 @@ def _revision_at_start(diagnosis: Mapping[str, Any]) -> int | None:
 
 def _content(story: Timeline) -> str:
     equal = _last_report(story).get("hash_equal")
-    if equal is None:
+    if equal is None or len(_last_report(story).get("members") or ()) == 1:
         return ""
     return _("the same on all members, by its hash") if equal else _("NOT the same on all members")
 

@@ -185,6 +185,16 @@ def kubeadm_renew_kubelet(config: str, node: str, address: str) -> str:
     return _all(move_file(config, f"{config}.expired"), f"{write} {offline}", "systemctl restart kubelet")
 
 
+def kubeadm_peer_certificate(certificate: str, key: str, node: str, address: str) -> str:
+    """Have kubeadm issue etcd's peer certificate for an address, which only a configuration can give it.
+
+    `kubeadm certs renew` would keep the names of the old one.
+    """
+    edit = quote(f"s/1.2.3.4/{address}/; s/name: node$/name: {node}/")
+    issue = f"kubeadm config print init-defaults | sed {edit} | kubeadm init phase certs etcd-peer --config /dev/stdin"
+    return _all(*(move_file(path, f"{path}.bad") for path in (certificate, key)), issue)
+
+
 def kubeadm_prepare_join() -> str:
     """Have kubeadm upload the control plane's certificates, and print their key and a join command with a new token."""
     # Without a configuration, this phase looks up the latest release, and fails on a host without a default route.

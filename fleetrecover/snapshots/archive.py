@@ -21,7 +21,7 @@ import struct
 import tarfile
 import zipfile
 import zlib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import IO
@@ -346,12 +346,15 @@ def _zip_notes(entry: zipfile.ZipInfo, name: str) -> tuple[str, ...]:
 class Attachments:
     """The data stored with a snapshot: the members' definitions, and RKE's state file, which holds secrets.
 
-    `problem` says why one could not be read. That matters only to a restore that needs it.
+    `problem` says why one could not be read. That matters only to a restore that needs it. The last two are read only
+    for hosts that lack etcd: the values of RKE's `full-cluster-state` by key, and the `pki.bundle.tar.gz` beside the file.
     """
 
     members: bytes = b""
     rke_state: bytes = field(default=b"", repr=False)
     problem: str = ""
+    stored_state: Mapping[str, bytes] = field(default_factory=dict, repr=False, kw_only=True)
+    pki_bundle: bytes = field(default=b"", repr=False, kw_only=True)
 
 
 def attachments(file: IO[bytes]) -> Attachments | None:

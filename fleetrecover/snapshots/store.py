@@ -100,7 +100,9 @@ def obtain_copy(store: SnapshotStore, file: SnapshotCopy, directory: Path) -> Ob
     except InputError as error:
         attached = Attachments(problem=error.message)
     size = plain.stat().st_size
-    return accepted(Obtained(plain, file.name, size, sha256_of(plain), content, file.where, attached, file.mtime))
+    return accepted(
+        Obtained(plain, file.name, size, sha256_of(plain), content, file.where, attached, file.mtime, original=file)
+    )
 
 
 def obtain_local(path: Path, directory: Path) -> Obtained:

@@ -7,7 +7,7 @@ import os
 import shutil
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import IO
 
@@ -69,7 +69,7 @@ class Content:
 class Obtained:
     """A snapshot that is extracted to a local file. `sha256` is that of the file at `path`.
 
-    `modified` is the original file's time in Unix seconds, or 0 if it is unknown.
+    `modified` is the original file's time in Unix seconds, or 0 if it is unknown. `original` is that file, if it was listed.
     """
 
     path: Path
@@ -80,6 +80,7 @@ class Obtained:
     source: str
     attachments: archive.Attachments | None = None
     modified: float = 0
+    original: SnapshotCopy | None = field(default=None, kw_only=True)
 
 
 def silent(_what: str, _done: int, _all: int) -> None:

@@ -52,9 +52,8 @@ def waits(name: str) -> bool:
 def headline(step: s.Step, fleet: Fleet) -> tuple[str, s.Explained]:
     """Return a step's headline for a plan, and its full description."""
     explained, name = step.explain(runtime_of(fleet, step.node)), step.words
-    return (
-        explained.title if explained.title.startswith(name) else formatted("{}: {}", name, explained.title)
-    ), explained
+    says_it = explained.title.startswith(name) or f" to {name} " in explained.title
+    return (explained.title if says_it else formatted("{}: {}", name, explained.title)), explained
 
 
 def limit_of(step: s.Step, fleet: Fleet) -> float | None:

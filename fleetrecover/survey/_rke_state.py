@@ -1,15 +1,16 @@
-"""Read certificates from the copy of its state that RKE keeps in the cluster, in `kube-system/full-cluster-state`.
+"""Read the copy of its state that RKE keeps in the cluster, in `kube-system/full-cluster-state`, and judge stored certificates.
 
-A Rancher custom cluster has no `cluster.rkestate`, so this is the last source. The object is a ConfigMap, and from RKE
-1.4.19 and 1.5.10 a Secret. It can be older than the certificates in use, so each one is checked before it counts.
+A Rancher custom cluster has no `cluster.rkestate`. The object is a ConfigMap, and from RKE 1.4.19 and 1.5.10 a Secret. Any
+stored state can be older than the certificates in use, so each one is checked before it counts.
 """
 
 from __future__ import annotations
 
 import posixpath
 from base64 import b64decode
-from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from typing import IO
 
 from fleetrecover import bounds
 from fleetrecover.cluster.obstacles import misnamed_certificate
@@ -18,9 +19,10 @@ from fleetrecover.commands import snapshots as commands
 from fleetrecover.errors import FleetRecoverError, FormatError
 from fleetrecover.etcd import bbolt, protobuf, snapshot
 from fleetrecover.facts import Container, NodeFacts, Survey
-from fleetrecover.inventory.rke_state import etcd_certificates
-from fleetrecover.language import _
+from fleetrecover.inventory.rke_state import etcd_certificates, etcd_settings
+from fleetrecover.language import _, joined
 from fleetrecover.model import Host, Transport
+from fleetrecover.runtime import RkeEtcd
 from fleetrecover.survey.live import RunningMember
 from fleetrecover.survey.prerequisites import Bundle, _is_usable, _names_host, with_instances
 from fleetrecover.survey.reader import NodeReader
@@ -28,8 +30,8 @@ from fleetrecover.util.parsing import load_json
 from fleetrecover.util.signals import scratch
 
 _NAME = "full-cluster-state"
-_OBJECT = f"kube-system/{_NAME}"
-_KEYS = (f"/registry/secrets/{_OBJECT}", f"/registry/configmaps/{_OBJECT}")
+OBJECT = f"kube-system/{_NAME}"
+_KEYS = (f"/registry/secrets/{OBJECT}", f"/registry/configmaps/{OBJECT}")
 """The Secret comes first, because RKE stops updating the ConfigMap once it writes that."""
 
 
@@ -41,44 +43,107 @@ class _Stored:
     values: Mapping[str, bytes]
 
 
+@dataclass(frozen=True, repr=False)
+class RkeSource:
+    """One place where RKE has left etcd's settings or certificates. A plan has its `name`, and a sentence `called`."""
+
+    name: str
+    called: str
+    settings: RkeEtcd | None = None
+    certificates: Bundle = field(default_factory=dict)
+    problem: str = ""
+    is_damaged: bool = False  # it is there, but cannot be read
+
+
 _read: dict[Host, _Stored] = {}
-"""What was last read on each host. It saves a download in each survey, and a run installs the files that were checked."""
+"""What was last read on each host. It saves a download in each survey."""
+_checked: dict[tuple[Host, str], Bundle] = {}
+"""The certificates that fit a host, by their source's name. A run installs the very files that were checked."""
 
 
-def with_stored_certificates(survey: Survey, transport: Transport, instances: Mapping[str, Container]) -> Survey:
-    """Judge the hosts of these instances that lack RKE's certificates as if the stored ones were installed, if they fit."""
-    lacking = {name: each for name, each in instances.items() if _lacks_only_rke_files(survey.node(name))}
-    sources = [node for node in survey.nodes if node.accessible and Replica.of(node).has_revisions]
-    if not lacking or not sources:
-        return survey
-    source = max(sources, key=lambda node: (node.healthy, Replica.of(node).revision))
-    problems = dict.fromkeys(lacking, _("The database on {node} has no {object}", node=source.name, object=_OBJECT))
+# --- the sources ---
+
+
+def in_member(survey: Survey, transport: Transport) -> Iterator[RkeSource]:
+    """Yield the states in the database of the member with the latest data."""
+    members = [node for node in survey.nodes if node.accessible and Replica.of(node).has_revisions]
+    if not members:
+        return
+    node = max(members, key=lambda node: (node.healthy, Replica.of(node).revision))
+    called = _("{object} in etcd", object=OBJECT)
     try:
-        values = _values(survey, transport, source)
+        values = _values(survey, transport, node)
     except (FleetRecoverError, OSError) as error:
-        values, problems = {}, dict.fromkeys(lacking, _unreadable(error))
-    supplied: dict[str, NodeFacts] = {}
-    for key in reversed([key for key in _KEYS if key in values]):  # the last one wins
-        try:
-            tried = with_instances(survey, transport, lacking, _certificates(values[key]))
-        except FormatError as error:
-            problems = dict.fromkeys(lacking, _unreadable(error))
-            continue
-        for name in lacking:
-            problems[name] = _why_unfit(survey, tried.node(name))
-            if not problems[name]:
-                supplied[name] = replace(tried.node(name), stored_state=f"{source.name}:{key}", stored_state_problem="")
-    unfit = {name: replace(survey.node(name), stored_state_problem=problem) for name, problem in problems.items()}
-    return replace(survey, nodes=tuple((unfit | supplied).get(node.name, node) for node in survey.nodes))
+        yield unusable(called, error)
+        return
+    if not values:
+        yield RkeSource("", called, problem=_("The database on {node} has no {object}", node=node.name, object=OBJECT))
+    for key in (key for key in _KEYS if key in values):
+        yield of_value(f"{node.name}:{key}", called, values[key])
 
 
-def certificates_read_from(survey: Survey, stored_state: str) -> Bundle | None:
-    """Return the certificates for which a node has this `stored_state`; None if it is some other source."""
-    name, __, key = stored_state.rpartition(":")
-    return _certificates(_read[survey.node(name).host].values[key]) if key in _KEYS else None
+def of_value(name: str, called: str, value: bytes) -> RkeSource:
+    """Return the source that a stored ConfigMap or Secret is."""
+    try:
+        return of_state(name, called, _state_in(value))
+    except FormatError as error:
+        return unusable(called, error)
 
 
-def _lacks_only_rke_files(node: NodeFacts) -> bool:
+def of_state(name: str, called: str, text: bytes) -> RkeSource:
+    """Return the source that the JSON of a state file is."""
+    try:
+        document = load_json(text, called)
+        return RkeSource(name, called, etcd_settings(document, called), etcd_certificates(document, called))
+    except FormatError as error:
+        return unusable(called, error)
+
+
+def unusable(called: str, error: Exception) -> RkeSource:
+    """Return a source that has only the reason why it could not be read."""
+    reason = error.message if isinstance(error, FleetRecoverError) else str(error)
+    problem = _("{source} cannot be used: {reason}", source=called, reason=reason)
+    return RkeSource("", called, problem=problem, is_damaged=True)
+
+
+# --- judging their certificates ---
+
+
+def with_stored_certificates(
+    survey: Survey, transport: Transport, instances: Mapping[str, Container], sources: Iterable[RkeSource]
+) -> Survey:
+    """Judge the hosts of these instances that lack RKE's certificates as if the first ones that fit were installed.
+
+    A source is read only while a host still lacks them.
+    """
+    lacking = {name: each for name, each in instances.items() if lacks_only_rke_files(survey.node(name))}
+    problems: dict[str, list[str]] = {name: [] for name in lacking}
+    judged: dict[str, NodeFacts] = {}
+    for source in sources if lacking else ():
+        tried = survey if source.problem else with_instances(survey, transport, lacking, source.certificates)
+        for name in list(lacking):
+            node = tried.node(name)
+            if problem := source.problem or _why_unfit(survey, node, source.called):
+                problems[name].append(problem)
+                judged[name] = replace(
+                    survey.node(name), stored_state_problem=joined(". ", dict.fromkeys(problems[name]))
+                )
+            else:
+                judged[name] = replace(node, stored_state=source.name, stored_state_problem="")
+                _checked[node.host, source.name] = source.certificates
+                del lacking[name]
+        if not lacking:
+            break
+    return replace(survey, nodes=tuple(judged.get(node.name, node) for node in survey.nodes)) if judged else survey
+
+
+def certificates_for(host: Host, source: str) -> Bundle | None:
+    """Return the certificates for which a host has this `stored_state`; None if it is some other source."""
+    return _checked.get((host, source))
+
+
+def lacks_only_rke_files(node: NodeFacts) -> bool:
+    """Return whether the node lacks certificates, and RKE's state would have them all."""
     faults = [fault for each in node.certificates for fault in each.faults]
     names = (posixpath.basename(fault.path) for fault in faults)
     are_rkes = all(name == "kube-ca.pem" or name.startswith("kube-etcd-") for name in names)
@@ -86,15 +151,10 @@ def _lacks_only_rke_files(node: NodeFacts) -> bool:
     return bool(faults) and are_rkes and all(fault.absent for fault in faults) and not node.supplied_files
 
 
-def _unreadable(error: Exception) -> str:
-    reason = error.message if isinstance(error, FleetRecoverError) else str(error)
-    return _("{object} in etcd cannot be used: {reason}", object=_OBJECT, reason=reason)
-
-
-def _why_unfit(survey: Survey, node: NodeFacts) -> str:
+def _why_unfit(survey: Survey, node: NodeFacts, source: str) -> str:
     """Return why the files that were supplied to a node may not be installed; empty if they may."""
     if not node.certificates or any(each.faults for each in node.certificates):
-        return _("{object} in etcd has no certificate for {node}, and may be stale", object=_OBJECT, node=node.name)
+        return _("{source} has no certificate for {node}, and may be stale", source=source, node=node.name)
     others = (each for other in survey.nodes if not other.supplied_files for each in other.certificates)
     in_use = {authority for each in others for authority in each.authorities}
     for found in node.certificates:
@@ -107,12 +167,15 @@ def _why_unfit(survey: Survey, node: NodeFacts) -> str:
         else:
             continue
         return _(
-            "{object} in etcd is stale: its certificate for {node} {reason}",
-            object=_OBJECT,
+            "{source} is stale: its certificate for {node} {reason}",
+            source=source,
             node=node.name,
             reason=reason,
         )
     return ""
+
+
+# --- reading a database ---
 
 
 def _values(survey: Survey, transport: Transport, node: NodeFacts) -> Mapping[str, bytes]:
@@ -135,28 +198,32 @@ def _queried(member: RunningMember) -> dict[str, bytes]:
 
 
 def _downloaded(transport: Transport, node: NodeFacts) -> dict[str, bytes]:
-    """Read the keys from a temporary copy of a database, which is ordered by revision and has no index of its keys."""
+    """Read the keys from a temporary copy of a stopped member's database."""
     path = posixpath.join(node.log_path or "", "snap", "db")
     source, size = f"{node.name}:{path}", NodeReader(node.host, transport).read(commands.file_size(path))
     if size > bounds.COMPARED_DATABASE:
         limit = bounds.COMPARED_DATABASE >> 30
         raise FormatError(_("it is larger than {compared_database} GiB", compared_database=limit), source=source)
-    wanted = {key.encode(): key for key in _KEYS}
-    latest: dict[str, bytes | None] = {}
     with scratch() as directory, (directory / "db").open("w+b") as copy:
         result = transport.download(node.host, commands.fetch(path, size), copy)
         if not result.ok:
             raise FormatError(_("exit code {exit_code}", exit_code=result.exit_code), source=source)
         copy.flush()
-        for bucket, rows in bbolt.walk_buckets(snapshot.reader(copy), source):
-            for position, row in rows if bucket == b"key" else ():
-                if _OBJECT.encode() in row and (write := bbolt._write(position, row, source)).key in wanted:
-                    latest[wanted[write.key]] = write.value
-    return {key: value for key, value in latest.items() if value is not None}
+        return values_in(copy, source)
 
 
-def _certificates(value: bytes) -> Bundle:
-    """Return the certificates in a stored ConfigMap or Secret. Raises FormatError.
+def values_in(database: IO[bytes], source: str) -> dict[str, bytes]:
+    """Return the stored states of a database, the Secret first. It is ordered by revision and has no index of its keys."""
+    latest: dict[bytes, bytes | None] = dict.fromkeys(key.encode() for key in _KEYS)
+    for bucket, rows in bbolt.walk_buckets(snapshot.reader(database), source):
+        for position, row in rows if bucket == b"key" else ():
+            if OBJECT.encode() in row and (write := bbolt._write(position, row, source)).key in latest:
+                latest[write.key] = write.value
+    return {key.decode(): value for key, value in latest.items() if value is not None}
+
+
+def _state_in(value: bytes) -> bytes:
+    """Return the JSON in a stored ConfigMap or Secret. Raises FormatError.
 
     The value is `k8s\\0` and runtime.Unknown {2 the object}. Field 2 of both kinds is `data`, with entries {1 key, 2 value}.
     """
@@ -166,9 +233,9 @@ def _certificates(value: bytes) -> Bundle:
         for stored in _parts(value[4:], 2):
             for entry in _parts(stored, 2):
                 if _parts(entry, 1) == [_NAME.encode()]:
-                    return etcd_certificates(load_json(b"".join(_parts(entry, 2)), _NAME), _NAME)
+                    return b"".join(_parts(entry, 2))
     raise FormatError(_("it holds no state of RKE"))
 
 
 def _parts(message: bytes, number: int) -> list[bytes]:
-    return [field.data for field in protobuf.fields(message) if field.number == number]
+    return [each.data for each in protobuf.fields(message) if each.number == number]

@@ -153,6 +153,7 @@ class ReadCache:
     silent: dict[str, Sighting] = field(default_factory=dict, kw_only=True)  # what the nodes found silent, by place
     outdated: Survey | None = field(default=None, kw_only=True)  # the next survey tries its silent addresses again
     on_instances: Callable[[NodeFacts], None] | None = field(default=None, kw_only=True)  # before its data is read
+    attached: Any = field(default=None, kw_only=True)  # the `Attachments` of the latest snapshot, once they are read
     _marks: dict[str, Bookmark] = field(default_factory=dict, kw_only=True)
     _by_the_way: dict[str, dict[Command, Result]] = field(default_factory=dict)
     _steady: dict[str, tuple[dict[Command, Result], float]] = field(default_factory=dict)

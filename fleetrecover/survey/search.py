@@ -7,20 +7,25 @@ by its command, and surveyed under that name.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
+from functools import partial
 
 from fleetrecover.cluster.instances import called, own_container
 from fleetrecover.cluster.obstacles import ROOT
+from fleetrecover.commands.containers import containers
 from fleetrecover.commands.search import EtcdTraces, WalHolder, traces
 from fleetrecover.diagnosis.rules.instances import unsupported_findings
+from fleetrecover.errors import InputError
 from fleetrecover.facts import Container, PodSetup, Survey
-from fleetrecover.language import _, formatted, joined
-from fleetrecover.model import EtcdSettings, Fleet, Transport
-from fleetrecover.runtime import KINDS, runtime_of
+from fleetrecover.language import _, formatted, joined, term
+from fleetrecover.model import EtcdSettings, Fleet, Host, Transport
+from fleetrecover.runtime import KINDS, kind_of, runtime_of
+from fleetrecover.runtime.container_facts import containers_in
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import NodeReader, ReadCache
 
 _STATIC_POD = "static-pod"
+_ENGINES = ("docker", "podman")
 _OF_KUBELET = "k8s_"
 """How the kubelet names its containers. Such a one is a workload, or the static pod that its own runtime finds."""
 
@@ -30,50 +35,90 @@ class SearchResult:
     """The survey of the host's etcd, whose fleet has the settings that found it.
 
     `notes` name the other etcds that were seen, and `places` says what each place showed. `unmanaged` describes the etcd
-    if it runs outside every runtime and its data is where no inventory leads.
+    if it runs outside every runtime and its data is where no inventory leads. `others` has RUNTIME:NAME of the other etcds.
     """
 
     survey: Survey
     notes: tuple[str, ...] = ()
     places: tuple[str, ...] = ()
     unmanaged: str = ""
+    others: tuple[str, ...] = field(default=(), kw_only=True)
 
 
-def find_etcd(fleet: Fleet, transport: Transport, *, first: Survey | None = None) -> SearchResult:
-    """Search the only host of `fleet`. `first` is its survey, if one was taken. Raises RemoteError if the connection is lost."""
+def find_etcd(
+    fleet: Fleet, transport: Transport, *, first: Survey | None = None, instance: str | None = None
+) -> SearchResult:
+    """Search the only host of `fleet`. `first` is its survey, if one was taken. Raises RemoteError if the connection is lost.
+
+    `instance` is RUNTIME:NAME of the etcd that is meant. Raises InputError if the host has no such one.
+    """
     first = first or take_survey(fleet, transport)
-    if not first.nodes[0].reachable or _is_certain(first):
+    if not first.nodes[0].reachable:
         return SearchResult(first)
+    if instance is not None:
+        return SearchResult(_survey_of(fleet, transport, instance))
     reader, probe = NodeReader(fleet.hosts[0], transport), traces()
     seen, problem = reader.attempt(probe, reader.batch([probe])[0])
-    if seen and not seen.processes and not seen.units and _is_usual(first) and first.nodes[0].has_member:
-        return SearchResult(first)
+    surveys = _surveys(first, transport, seen)
+    found = _best(surveys, transport, seen, problem.message if problem else "")
+    others = dict(_others(found.survey, surveys, reader))
+    return replace(found, notes=(*found.notes, *others.values()), others=tuple(others))
 
-    surveys, on_kubelet = [first], _runs_on_kubelet(first)
+
+def instance_of(fleet: Fleet, host: Host) -> str:
+    """Return RUNTIME:NAME of the etcd that an inventory names on a host."""
+    runtime = kind_of(fleet, host)
+    name = (fleet.etcd.unit or "etcd") if runtime == "systemd" else host.container or fleet.etcd.container
+    return f"{runtime}:{name}"
+
+
+def _survey_of(fleet: Fleet, transport: Transport, instance: str) -> Survey:
+    runtime, __, name = instance.partition(":")
+    if runtime in KINDS and name:
+        etcd = replace(fleet.etcd, unit=name) if runtime == "systemd" else replace(fleet.etcd, container=name)
+        survey = take_survey(replace(fleet, etcd=replace(etcd, runtime=runtime)), transport)
+        if (own := _instance(survey)) is not None and own.name == name:
+            return survey
+    raise InputError(
+        _("--instance {instance}: {address} has no such etcd", instance=instance, address=fleet.hosts[0].address),
+        hint=_("leave --instance out to see which it has"),
+    )
+
+
+def _surveys(first: Survey, transport: Transport, seen: EtcdTraces | None) -> list[Survey]:
+    """Survey the host with each runtime until its etcd is certain, and then under each name that those have missed."""
+    fleet, surveys, on_kubelet = first.fleet, [first], _runs_on_kubelet(first)
+    is_only_one = seen and not seen.processes and not seen.units and _is_usual(first) and first.nodes[0].has_member
     # Without containerd, the static pod's survey waits for a timeout. It comes last unless there is a sign of a pod.
     for runtime in sorted(KINDS, key=lambda kind: (kind == _STATIC_POD) != on_kubelet):
-        if runtime != fleet.etcd.runtime:
+        if runtime != fleet.etcd.runtime and not is_only_one and not _is_certain(surveys[-1]):
             surveys.append(take_survey(replace(fleet, etcd=replace(fleet.etcd, runtime=runtime)), transport))
-            if _is_certain(surveys[-1]):
-                return SearchResult(surveys[-1])
-    for settings in _missed(fleet, seen, surveys) if seen else ():
-        surveys.append(take_survey(replace(fleet, etcd=settings), transport))
+    missed = _missed(fleet, seen, surveys) if seen else []
+    return [*surveys, *(take_survey(replace(fleet, etcd=settings), transport) for settings in missed)]
 
+
+def _best(surveys: Sequence[Survey], transport: Transport, seen: EtcdTraces | None, problem: str) -> SearchResult:
+    """Choose the host's etcd. `problem` says why its processes were not `seen`."""
+    first, on_kubelet = surveys[0], _runs_on_kubelet(surveys[0])
+    by_runtime = [
+        each for each in surveys if each.fleet.etcd == replace(first.fleet.etcd, runtime=each.fleet.etcd.runtime)
+    ]
+    if certain := next(filter(_is_certain, by_runtime), None):
+        return SearchResult(certain)
     candidates = [survey for survey in surveys if not _is_outranked(survey, surveys)]
     best = max(candidates, key=lambda survey: _rank(survey, on_kubelet=on_kubelet), default=first)
-    places = (*_process_places(seen, problem.message if problem else ""), *_places(surveys))
-    found = SearchResult(best, tuple(_other_notes(best, surveys)), places)
+    found = SearchResult(best, places=(*_process_places(seen, problem), *_places(surveys)))
     process = _unmanaged(seen, surveys) if seen else None
     if process is not None and _data_of(best) == process.data:
         note = _(
             "{process}. fleetrecover cannot query or stop that process, and `diagnose` does not show it",
             process=_described(process),
         )
-        return replace(found, notes=(note, *found.notes))
+        return replace(found, notes=(note,))
     if process is None or _runs(best) or _is_of_kubernetes(best, on_kubelet=on_kubelet):
         return found
     bare = next((survey for survey in surveys if not survey.nodes[0].containers), first)
-    memory = ReadCache(places={fleet.hosts[0].name: (process.data, process.wal)})
+    memory = ReadCache(places={first.nodes[0].name: (process.data, process.wal)})
     return replace(found, survey=take_survey(bare.fleet, transport, memory=memory), unmanaged=_described(process))
 
 
@@ -178,18 +223,37 @@ def _described(process: WalHolder) -> str:
     )
 
 
-def _other_notes(best: Survey, surveys: Sequence[Survey]) -> Iterator[str]:
-    """Name each instance with data of its own, in case the operator meant that one."""
-    known = {_data_of(best)}
-    for survey in surveys:
-        own, node = _instance(survey), survey.nodes[0]
-        if own is not None and node.data is not None and node.has_member and node.data.real not in known:
-            known.add(node.data.real)
-            yield _(
-                "left out another etcd on this host: {instance}, with its data in {data}",
-                instance=called(survey, node, own),
-                data=node.data.path,
+def _others(best: Survey, surveys: Sequence[Survey], reader: NodeReader) -> Iterator[tuple[str, str]]:
+    """Yield RUNTIME:NAME and a note for each instance with data of its own, in case the operator meant that one."""
+    known = {_data_of(best), *(each.data_path for each in best.nodes[0].containers)}
+    for survey, instance, data in _with_data(surveys, reader):
+        if data not in known:
+            known |= {data, instance.data_path}
+            note = _(
+                "left out another etcd on this host: {instance} ({state}), with its data in {data}",
+                instance=called(survey, survey.nodes[0], instance),
+                state=term(instance.state),
+                data=data,
             )
+            yield f"{survey.fleet.etcd.runtime}:{instance.name}", note
+
+
+def _with_data(surveys: Sequence[Survey], reader: NodeReader) -> Iterator[tuple[Survey, Container, str]]:
+    """Yield each survey's instance that has data, and then the containers that an engine's survey has left out."""
+    for survey in surveys:
+        if (own := _instance(survey)) is not None and survey.nodes[0].has_member:
+            yield survey, own, _data_of(survey)
+    engines = {each.fleet.etcd.runtime: each for each in reversed(surveys) if each.nodes[0].cli_problem is None}
+    for survey in (engines[kind] for kind in _ENGINES if kind in engines):
+        cli = runtime_of(survey.fleet).cli
+        listed = reader.tried("containers", partial(_etcd_containers, reader, cli))[0] or ()
+        for each in sorted(listed, key=lambda each: not each.running):
+            if not each.name.startswith(_OF_KUBELET) and each.state != "created" and each.made_by is None:
+                yield survey, each, each.data_path or _("container {name}", name=each.name)
+
+
+def _etcd_containers(reader: NodeReader, cli: str) -> tuple[Container, ...]:
+    return containers_in(cli, reader.read(containers(cli, "etcd")), reader.read)
 
 
 def _process_places(seen: EtcdTraces | None, problem: str) -> Iterator[str]:

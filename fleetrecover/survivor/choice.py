@@ -71,9 +71,7 @@ class ProofKind(StrEnum):
     BEST = "best-available"
 
 
-CONDITION = _(
-    "if disks honour fsync, and none, even if unread, is an older copy, was refilled after a wipe, or was reset by force"
-)
+CONDITION = _("unless a disk, read or not, ignores fsync or was rolled back, refilled or reset by force")
 """The assumption behind COMPLETE. A violation may leave no trace on any disk."""
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import getpass
 import json
 from pathlib import Path
 from typing import Any
@@ -55,6 +56,33 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureF
 
 
 NOBODY = (away("etcd1"), away("etcd2"))
+
+
+@pytest.mark.parametrize(
+    ("words", "said"),
+    [
+        ("nobody-here@10.0.0.1", "the user for 10.0.0.1 in"),
+        ("10.0.0.1 --sudo", "is false, not true"),
+        ("10.0.0.1 --gateway jump", "is unset, not jump"),
+        ("10.0.0.1 --cluster test", "is prod, not test"),
+        ("10.0.0.1 --instance systemd:etcd", "is docker:etcd, not systemd:etcd"),
+        (f"10.0.0.1 -i {__file__}", "the key for"),
+    ],
+)
+def test_recover_from_refuses_an_inventory_that_contradicts_what_was_typed(run: Any, words: str, said: str) -> None:
+    code, _, err = run(*NOBODY, "recover", "--from", *words.split())
+    assert (code, said in " ".join(err.split()), "querying" in err) == (3, True, False)
+
+
+def test_recover_from_uses_an_inventory_that_agrees_with_what_was_typed(run: Any) -> None:
+    words = f"{getpass.getuser()}@10.0.0.1 --cluster prod --instance docker:etcd"
+    code, _, err = run(*NOBODY, "recover", "--from", *words.split())
+    assert (code, "which lists" in " ".join(err.split())) == (12, True)
+
+
+def test_a_host_in_place_of_a_saved_survey_leads_to_init(run: Any) -> None:
+    code, _, err = run(*NOBODY, "diagnose", "--from", "pat@10.0.0.1")
+    assert (code, "fleetrecover init --from pat@10.0.0.1" in err) == (3, True)
 
 
 def test_run_config_exits_12_for_an_unreachable_host(run: Any) -> None:

@@ -73,6 +73,12 @@ def test_the_refusal_says_if_the_dead_host_has_the_only_wal_or_is_healthy() -> N
     refuse_living_dead(only, RecoverOptions(frozenset({"etcd1"}), survivor="etcd1"))
 
 
+def test_a_hosts_address_counts_as_its_name() -> None:
+    found = survey(node(1, log([(2, 5)])), away(2, "unreachable"))
+    typed = frozenset({found.node("etcd2").host.address, "10.9.9.9"})
+    assert resolved(found, RecoverOptions(typed)).dead == {"etcd2", "10.9.9.9"}
+
+
 def test_a_dead_argument_keeps_the_member_id_that_the_run_recorded() -> None:
     """Repeating the command must not declare the replacement member of the same name dead."""
     old = log(1, [(1, 3)], voters=(1, 2, 3))

@@ -132,6 +132,10 @@ def test_the_readmes_command_is_the_whole_job_with_two_machines_off(newcomer, tm
     assert (done.code, done.asked) == (10, (HOST_KEYS, LOGIN, LOGIN, DEAD, CONFIRM))
     assert lab.client().verify(written, "etcd1").whole
     assert "fleetrecover recover --dead node3" in commands_in(done.text)
+    lines = done.screen[next(at for at, line in enumerate(done.screen) if line.startswith("Wrote ")) - 1 :]
+    assert len(lines) <= 40, "without the prompts for the host key and the password"
+    before, __, after = "\n".join(lines).partition(" to continue: ")
+    assert [" ".join(part.split()).count("second cluster") for part in (before, after)] == [1, 1]
     assert tomllib.loads((workstation.home / "hosts.toml").read_text())["ssh"] == {"user": "ops", "sudo": True}
     assert (logins(lab, "etcd1"), lab.shell("etcd1", "faillock --user ops").count(" V\n")) == (1, 1)
     assert (workstation.seen, workstation.leaks) == ({"host", "workstation"}, set())
@@ -149,7 +153,7 @@ def test_only_the_names_of_all_silent_hosts_declare_them_dead_and_the_inventory_
 
     workstation.dead = "node2"
     refused = workstation.type(line)
-    assert (refused.code, refused.asked) == (12, (HOST_KEYS, LOGIN, DEAD))
+    assert (refused.code, refused.asked) == (12, (HOST_KEYS, LOGIN, DEAD, DEAD, DEAD))
     inventory = (workstation.home / "hosts.toml").read_text()
     for option in ("--json", "--yes any"):
         unasked = workstation.type(f"{line} {option}")

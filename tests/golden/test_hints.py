@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import re
 import shlex
 import subprocess
@@ -43,6 +44,7 @@ from tests.golden.scenes import SEEDS
 from tests.golden.stage import say
 from tests.golden.texts import TEXTS
 from tests.terminal import commands_in, with_backquotes
+from tests.test_layers import MODULES, nodes_of
 from tests.worlds.harness import exchanged
 from tests.worlds.invariants import judge_world
 
@@ -82,6 +84,57 @@ def test_every_suggested_fleetrecover_command_parses() -> None:
             parsed(words)
         except root.USAGE_ERROR as error:
             pytest.fail(f"`{each}`: {error.format_message()}")
+
+
+def options_of(*words: str) -> set[str]:
+    command: Any = typer.main.get_command(root.app)
+    options = {name for each in command.params for name in each.opts}
+    for word in words:
+        command = command.commands.get(word, command) if hasattr(command, "commands") else command
+    return options | {name for each in command.params for name in each.opts}
+
+
+def bare_options(hint: str) -> set[str]:
+    """Return the options that a hint names outside a command. They are meant for the command that has just run."""
+    prose = re.sub(r"`[^`]*`|(?:fleetrecover|fab|ssh) [^;,\n]*(?:\\\n.*)*", "", hint)
+    return set(re.findall(r"(?<![\w-])--[a-z][a-z-]+", prose)) - ETCDS_OWN
+
+
+ETCDS_OWN = {"--force-new-cluster", "--quota-backend-bytes", "--initial-cluster"}
+
+
+@pytest.mark.long
+def test_each_option_in_a_printed_hint_exists_on_its_command() -> None:
+    hints = [
+        (scene.split()[:2], hint)
+        for path in sorted(TEXTS.glob("*.txt"))
+        for scene in re.split(r"(?m)^\$ fleetrecover ", path.read_text())[1:]
+        for hint in re.findall(r"(?m)^fleetrecover: (?:.*\n)+?  → (.*(?:\n    .*)*)", scene)
+    ]
+    assert len(hints) > 20
+    assert [(words, hint) for words, hint in hints if bare_options(hint) - options_of(*words)] == []
+
+
+@pytest.mark.long
+def test_each_option_in_a_hint_about_a_source_exists_on_init_and_on_recover() -> None:
+    shared = (
+        "fleetrecover.inventory",
+        "fleetrecover.cli._source",
+        "fleetrecover.cli._discovery",
+        "fleetrecover.survey.search",
+    )
+    named = {
+        option
+        for module in MODULES
+        if module.startswith(shared)
+        for argument in nodes_of(module, ast.keyword)
+        if argument.arg == "hint"
+        for text in ast.walk(argument)
+        if isinstance(text, ast.Constant)
+        for option in bare_options(str(text.value))
+    }
+    assert "--group" in named
+    assert named - (options_of("init") & options_of("recover")) == set()
 
 
 def test_every_suggested_shell_command_has_valid_syntax() -> None:

@@ -9,9 +9,8 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cli import root
+from fleetrecover.cli import _discovery, root
 from fleetrecover.cli.context import settings
-from fleetrecover.cli.subcommands import init
 from fleetrecover.errors import InputError
 from fleetrecover.facts import LiveMember, NodeFacts
 from fleetrecover.inventory.ansible import program
@@ -231,7 +230,7 @@ def test_init_connects_to_a_source_that_is_a_host(word: str, host: Host, monkeyp
         asked.extend(fleet.hosts)
         raise InputError("asked")
 
-    monkeypatch.setattr(init, "connected", connected)
+    monkeypatch.setattr(_discovery, "connected", connected)
     assert root.run(["init", "--from", word, "-o", "-"]) == 3
     assert asked == [host]
 

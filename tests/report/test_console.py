@@ -260,7 +260,7 @@ def test_clean_is_suggested_only_if_there_are_backups() -> None:
     console.print_report(started.out, report("OpenRun", "StartOriginal", "AwaitQuorum"))
     console.print_report(reset.out, report("OpenRun", "Fence"))
     assert "clean" not in started.text
-    assert f"`fleetrecover clean {RUN[-4:]}`" in reset.text
+    assert "`fleetrecover clean --finished`" in reset.text
 
 
 def past(run: str, **more: object) -> PastRun:

@@ -5,10 +5,11 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.certificates import BAD_FILE
 from fleetrecover.diagnosis.suggestions import suggest
+from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import Certificate, FileFault
 from fleetrecover.planning.conclusion import combine
 from fleetrecover.planning.ending import remaining_work
@@ -37,10 +38,9 @@ def shown(report, *, terminal=True):
 def test_dead_hosts_take_one_line_and_fail_no_check_on_the_screen(terminal):
     __, report = without("n2", "n3")
     text = shown(report, terminal=terminal)
-    assert text.startswith(
-        "Verify: 7 of 11 checks passed, 4 unknown\nDeclared dead, and not checked: n2, n3\nRecovered"
-    )
-    assert not re.search("unknown|unreachable|hashes match", text.partition("\n")[2])
+    assert text.startswith("Verify: 7 of 7 checks passed. Declared dead, and not checked: n2, n3\n")
+    assert not re.search("unknown|unreachable|hashes match|clean", text)
+    assert text.index("Report:") < text.index("Recovered:") < text.index("1. bring back")
     assert re.findall(r"(?m)^\d\. bring back [^(]*", text) == ["1. bring back only n2 ", "2. bring back n3 "]
     assert "n2, n3 can form a second cluster" in text
     assert report.exit_code == 10
@@ -67,6 +67,21 @@ def test_the_steps_in_their_order_bring_every_host_back():
         on(world, host)
         codes.append(say(world, "recover", *options.split()[1::2]).code)
     assert codes == [10, 0]
+
+
+def test_the_run_that_adds_the_last_host_offers_to_delete_the_backups_of_all():
+    world, __ = without("n2", "n3")
+    on(world, "n2")
+    assert "clean" not in shown(say(world, "recover", "n3").report)
+    on(world, "n3")
+    assert "`fleetrecover clean --finished`" in shown(replace(say(world, "recover").report, outcomes=()))
+
+
+def test_a_repair_whose_joiner_failed_does_not_say_recovered():
+    __, report = without("n3")
+    failed = replace(report.outcomes[0], node="n3", error=FleetRecoverError("it exited"))
+    text = shown(replace(report, remedy=Remedy.REPAIR, outcomes=(failed,)))
+    assert "Not added: n3. 2 of 3 members are healthy." in text and "Recovered" not in text
 
 
 def test_a_finished_run_never_advises_the_same_command():

@@ -255,6 +255,7 @@ class Clock:
 _IN_OBSERVE: dict[str, Any] = {"take_survey": survey_of, "take_hashes": hashes_of}
 _IN_OBSERVE |= {"new_run": Clock.new_run, "now": Clock.now}
 _IN_OBSERVE |= {"with_fuller_snapshots": lambda survey, *_: survey}  # a world has no snapshots
+_IN_OBSERVE |= {"latest_attachments": lambda *_: Attachments()}
 _IN_OBSERVE |= {"with_lost_keys": lambda _survey, _transport, diagnosis: diagnosis}
 _IN_RECOVER: dict[str, Any] = {"drop_dead_holds": nothing, "with_leased_keys": lambda plan, *_: plan}
 _IN_RECOVER |= dict.fromkeys(("diagnosis_document", "plan_document", "report_document"), nothing)
@@ -272,7 +273,7 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
     },
     fleetrecover.flows._replan: {"new_run": Clock.new_run},
     fleetrecover.flows.undo: {**_IN_UNDO, "losses_of_undo": lambda *_: None},
-    fleetrecover.flows.new_hosts: {"_latest_attachments": lambda *_: Attachments()},  # a world has no snapshots
+    fleetrecover.flows.new_hosts: {"latest_attachments": lambda *_: Attachments()},  # a world has no snapshots
     fleetrecover.flows.new_hosts.DefinitionFinder: {"_left_by_a_run": lambda *_: None},  # nor files to read
     fleetrecover.flows.salvage: {"take_hashes": hashes_of},
     fleetrecover.flows.session: {

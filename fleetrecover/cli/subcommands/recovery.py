@@ -7,13 +7,16 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
 from dataclasses import asdict, replace
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from fleetrecover.cli._written import WrittenInventory, open_fleet_with_cache
-from fleetrecover.cli.context import _answer_to, ask, environment, open_fleet, print_json, say, settings
+from fleetrecover.cli._questions import unless_all_of
+from fleetrecover.cli._source import ClusterName, Gateway, Group, Instance, Key, Source, Sudo, key_file
+from fleetrecover.cli._written import WrittenInventory, inventory_from, open_fleet_with_cache
+from fleetrecover.cli.context import ask, confirmed, environment, open_fleet, print_json, say, settings
 from fleetrecover.cli.params import (
     AcceptDamage,
     BaseFile,
@@ -30,7 +33,6 @@ from fleetrecover.cli.params import (
     Yes,
     recover_options,
 )
-from fleetrecover.cli.subcommands.init import _inventory_from
 from fleetrecover.errors import Undetermined, UsageError
 from fleetrecover.language import _, counted, term
 
@@ -38,8 +40,9 @@ if TYPE_CHECKING:
     from fleetrecover.cluster.options import RecoverOptions
     from fleetrecover.diagnosis.result import Diagnosis
     from fleetrecover.facts import Survey
+    from fleetrecover.flows.observe import Confirm
     from fleetrecover.flows.trial import Trial
-    from fleetrecover.model import Transport
+    from fleetrecover.model import Fleet, Transport
     from fleetrecover.planning.plan import Plan
     from fleetrecover.records.saved_plan import SavedPlan
 
@@ -258,7 +261,7 @@ def _print_and_save(found: Survey, diagnosis: Diagnosis, made: Plan, output: Pat
         from fleetrecover.report.terminal import paged
 
         if settings.out.is_terminal and not settings.verbose:
-            paged(settings.out, lambda out: print_outline(out, found, made))
+            paged(settings.out, lambda out: print_outline(out, found, made, diagnosis=diagnosis))
         else:
             paged(settings.out, lambda out: print_plan(out, found, diagnosis, made))
     if settings.by_hand is not None:
@@ -307,15 +310,22 @@ def recover(
             "--from", metavar="HOST", help=_("Write the inventory first, from an etcd node or a file, as `init` does.")
         ),
     ] = None,
-    key: Annotated[
-        Path | None, typer.Option("-i", "--key", metavar="FILE", help=_("With --from: the private key to log in with."))
-    ] = None,
+    key: Key = None,
+    cluster: ClusterName = None,
+    sudo: Sudo = False,
+    gateway: Gateway = None,
+    group: Group = None,
+    instance: Instance = None,
 ) -> None:
     """Recover the cluster. Run it again to resume."""
     if dry_run and plan_file is not None:
         raise UsageError(_("--dry-run prints the current plan, so it takes no --plan"), hint=_("leave one of them out"))
-    if key is not None and origin is None:
-        raise UsageError(_("--key goes with --from"), hint=_("set {key} under [ssh] in hosts.toml", key="key"))
+    source = Source(origin or "", cluster, sudo, gateway, group, key, instance)
+    if origin is None and source.options:
+        raise UsageError(
+            _("{option} goes with --from", option=source.options[0]),
+            hint=_("without --from, hosts.toml has the settings: see hosts.example.toml"),
+        )
     agreed = _saved_plan(plan_file) if plan_file else None
     if agreed is not None:
         if method == "auto":
@@ -334,7 +344,7 @@ def recover(
         image=image,
         bump_revision=bump_revision,
     )
-    with nullcontext() if origin is None else _inventory_from(origin, key) as written:
+    with nullcontext() if origin is None else inventory_from(replace(source, key=key_file(key))) as written:
         if dry_run:
             _plan(options, written=written)
         else:
@@ -367,9 +377,10 @@ def _recover(
             report = run(env, options, agreed=agreed)
         except Undetermined as refusal:
             may_ask = yes is None and agreed is None and not settings.json and sys.stdin.isatty()
-            if not (may_ask and refusal.silent and _declares_dead(refusal)):
+            if not (may_ask and refusal.silent and _declares_dead(fleet, refusal)):
                 raise
-            report = run(env, replace(options, dead=options.dead | set(refusal.silent)))
+            warned = replace(env, confirm=partial(_confirm_after_warning, env.confirm))
+            report = run(warned, replace(options, dead=options.dead | set(refusal.silent)))
     if settings.json:
         print_json(report_document(report))
     else:
@@ -377,19 +388,27 @@ def _recover(
     raise typer.Exit(report.exit_code)
 
 
-def _declares_dead(refusal: Undetermined) -> bool:
+def _declares_dead(fleet: Fleet, refusal: Undetermined) -> bool:
     """Ask whether the silent hosts, which alone block the recovery, are dead. Only all their names are a yes."""
-    settings.err.print()
-    say(_("{sentence}.", sentence=refusal.problem))
+    for reason in refusal.reasons:
+        say(reason)
     say(
         _(
-            "If etcd still runs there, a recovery makes a second cluster beside it. Writes that only those disks have are "
-            "lost. Go on only if {hosts} will stay powered off.",
+            "If etcd still runs there, or starts there later, it makes a second cluster. Go on only if {hosts} will stay "
+            "powered off until the last screen.",
             hosts=", ".join(refusal.silent),
         )
     )
-    answer = _answer_to(_("Type their names to declare them dead: "))
-    return set(answer.replace(",", " ").split()) == set(refusal.silent)
+    hosts = [fleet.host(name) for name in refusal.silent]
+    return confirmed(_("Type their names to declare them dead: "), partial(unless_all_of, hosts))
+
+
+def _confirm_after_warning(confirm: Confirm, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
+    """Show the plan without the note on a second cluster, of which the question for the dead hosts has just warned."""
+    from fleetrecover.planning.left_out import second_cluster_note
+
+    note = second_cluster_note(plan.second_cluster)
+    confirm(survey, diagnosis, replace(plan, notes=tuple(each for each in plan.notes if each != note)))
 
 
 @app.command()

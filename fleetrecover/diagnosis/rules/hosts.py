@@ -217,7 +217,13 @@ def _unusable(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
 
 def obstacle(survey: Survey, node: NodeFacts, peer: NodeFacts | None = None) -> Finding | None:
     """Return the first finding that keeps a host from being a member, whatever its data. `peer` has the cluster's CA."""
-    found = [
+    return next(iter(obstacles(survey, node, peer)), None)
+
+
+def obstacles(survey: Survey, node: NodeFacts, peer: NodeFacts | None = None) -> list[Finding]:
+    """Return all such findings."""
+    return [
+        *filter(None, [absent_disk_finding(survey, node)]),
         *kubeadm_findings(survey, node),
         *_unusable(survey, node),
         *(_space(survey, node) if is_full(node) else ()),
@@ -226,7 +232,6 @@ def obstacle(survey: Survey, node: NodeFacts, peer: NodeFacts | None = None) -> 
         *trust_findings(survey, node, peer),
         *tool_findings(survey, node),
     ]
-    return absent_disk_finding(survey, node) or next(iter(found), None)
 
 
 def survivor_obstacle(survey: Survey, node: NodeFacts) -> Finding | None:

@@ -14,11 +14,14 @@ from fleetrecover.cluster.obstacles import (
     programs_lacking,
     trusts_other_ca,
 )
-from fleetrecover.diagnosis.advice import to_get_image
+from fleetrecover.commands.causes import KUBEADM_FILES
+from fleetrecover.diagnosis.advice import is_rke, on_hosts, to_get_image
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.rules.certificates import WRONG_CA, WRONG_NAMES, validity_findings
-from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.language import N_
+from fleetrecover.diagnosis.suggestions import suggest
+from fleetrecover.facts import Certificate, NodeFacts, Survey
+from fleetrecover.language import N_, _, formatted, joined
+from fleetrecover.runtime import manual
 
 PATHS_MISSING = FindingType(
     "path-missing",
@@ -79,11 +82,31 @@ def trust_findings(survey: Survey, node: NodeFacts, peer: NodeFacts | None = Non
         return
     if misnamed_certificate(node):
         names = ", ".join(found.names)
-        yield _WRONG_PEER_NAMES.on(node.name, path=found.path, names=names, address=found.peer_hosts[0])
+        advice = _reissue_advice(survey, found)
+        yield _WRONG_PEER_NAMES.on(node.name, path=found.path, names=names, address=found.peer_hosts[0], advice=advice)
     if found.ca_matches is False:
         yield _WRONG_PEER_ISSUER.on(node.name, path=found.path, ca=found.ca)
     if peer is not None and trusts_other_ca(node, peer):
         yield _OTHER_CA.on(node.name, ca=found.ca, peer=peer.name)
+
+
+def _reissue_advice(survey: Survey, certificate: Certificate) -> str | None:
+    """Return how the installer issues the peer certificates that lack their address; None if it is not known."""
+    if is_rke(survey):
+        return suggest(
+            "have RKE issue the certificates for the addresses in cluster.yml (`{rotate}`, Rancher: Rotate Certificates), "
+            "then run `{recover}`",
+            rotate=manual.rke_rotate_certificates(),
+        )
+    if certificate.path not in KUBEADM_FILES:
+        return None
+    commands = [
+        (node.host, manual.kubeadm_peer_certificate(found.path, found.key, node.hostname, found.peer_hosts[0]))
+        for node in survey.nodes
+        if (found := peer_certificate(node)) is not None and misnamed_certificate(node)
+    ]
+    lines = [formatted("`{}`", line) for line in on_hosts(survey.fleet, commands)]
+    return suggest("run {commands}, then `{recover}`", commands=joined(_(" and "), lines))
 
 
 def other_ca_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:

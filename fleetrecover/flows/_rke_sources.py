@@ -1,0 +1,101 @@
+"""The places where RKE leaves etcd's settings, image and certificates. A recovery and a restore try them in the same order."""
+
+from __future__ import annotations
+
+import io
+import posixpath
+import re
+import tarfile
+import zlib
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from pathlib import Path
+
+from fleetrecover import bounds
+from fleetrecover.commands import probes
+from fleetrecover.commands.snapshots import file_size
+from fleetrecover.errors import FormatError, InputError, Refused
+from fleetrecover.facts import Survey
+from fleetrecover.language import _
+from fleetrecover.model import Transport
+from fleetrecover.snapshots.advice import reachable
+from fleetrecover.snapshots.archive import Attachments
+from fleetrecover.snapshots.bucket import BucketStore
+from fleetrecover.snapshots.catalogue import SnapshotCopy
+from fleetrecover.snapshots.listing import hosts_by_name, list_snapshots
+from fleetrecover.snapshots.store import obtain
+from fleetrecover.snapshots.transfer import Obtained, silent
+from fleetrecover.survey._rke_state import OBJECT, RkeSource, in_member, of_state, of_value, unusable, values_in
+from fleetrecover.survey.reader import NodeReader
+from fleetrecover.util.files import read_bytes
+from fleetrecover.util.signals import scratch
+
+Attached = Callable[[], Attachments]
+"""Returns what is stored with the snapshot. It may have to download it."""
+
+_BUNDLE = "pki.bundle.tar.gz"
+"""RKE 0.1 saves its certificates under this name beside the snapshots (rancher/rke, pki/deploy.go)."""
+_OF_ETCD = re.compile(r"kube-ca\.pem|kube-etcd-[\w-]+\.pem")
+"""The files that are taken from it. The CA's key is not."""
+
+
+def rke_sources(survey: Survey, transport: Transport, attached: Attached) -> Iterator[RkeSource]:
+    """Yield the sources, the most recent first. Each is read only when its turn comes."""
+    yield from in_member(survey, transport)
+    snapshot = attached()
+    if snapshot.rke_state:
+        called = _("the RKE state file in the snapshot")
+        yield of_state(called, called, snapshot.rke_state)
+    for value in snapshot.stored_state.values():
+        called = _("{object} in the snapshot", object=OBJECT)
+        yield of_value(called, called, value)
+    if snapshot.pki_bundle:
+        yield _of_bundle(snapshot.pki_bundle)
+
+
+def _of_bundle(packed: bytes) -> RkeSource:
+    called, files = _("{name} beside the snapshot", name=_BUNDLE), {}
+    try:
+        unpacked = zlib.decompressobj(wbits=31).decompress(packed, bounds.JSON)
+        with tarfile.open(fileobj=io.BytesIO(unpacked), mode="r:") as archive:
+            for entry in archive:
+                name = posixpath.basename(entry.name)
+                is_wanted = entry.isfile() and entry.size <= bounds.MIB and _OF_ETCD.fullmatch(name)
+                if is_wanted and (file := archive.extractfile(entry)) is not None:
+                    files[name] = file.read()
+    except (tarfile.TarError, zlib.error) as error:
+        return unusable(called, error)
+    return RkeSource(called, called, certificates=files)
+
+
+def attachments_of(survey: Survey, transport: Transport, file: Obtained) -> Attachments:
+    """Return what is stored with a snapshot, in its database, and beside it."""
+    found = file.attachments or Attachments()
+    try:
+        with file.path.open("rb") as database:
+            found = replace(found, stored_state=values_in(database, file.name))
+        return replace(found, pki_bundle=_bundle_beside(survey, transport, file.original) if file.original else b"")
+    except (FormatError, InputError, OSError) as error:
+        return replace(found, problem=found.problem or unusable(file.name, error).problem)
+
+
+def _bundle_beside(survey: Survey, transport: Transport, file: SnapshotCopy) -> bytes:
+    path = posixpath.join(posixpath.dirname(file.path), _BUNDLE)
+    if file.node is not None:
+        reader = NodeReader(survey.fleet.host(file.node), transport)
+        return reader.read(probes.file_bytes(path, bounds.JSON)) if reader.read(file_size(path)) else b""
+    return read_bytes(Path(path), bounds.JSON) if not file.in_bucket and Path(path).is_file() else b""
+
+
+def latest_attachments(survey: Survey, transport: Transport) -> Attachments:
+    """Download the latest snapshot, and return `attachments_of` it."""
+    try:
+        row = list_snapshots(reachable(survey.fleet, survey), transport, newest=1).newest
+        if row is None:
+            return Attachments(problem=_("no snapshot says how it was started"))
+        bucket = BucketStore(survey.fleet.s3, silent, transport) if survey.fleet.s3 else None
+        with scratch() as directory:
+            found = obtain(row, hosts_by_name(survey.fleet.hosts), transport, directory, silent, bucket)
+            return attachments_of(survey, transport, found)
+    except (InputError, Refused) as error:
+        return Attachments(problem=error.message)

@@ -1,0 +1,213 @@
+"""`recover --from` works from any start: a file, a host with several etcds, or hosts that have only a snapshot."""
+
+import base64
+import io
+import json
+import tarfile
+import tomllib
+import zipfile
+
+import pytest
+
+from fleetrecover.lab import kubeadm, pki, pods, rke
+from fleetrecover.lab.system import wait_until
+from fleetrecover.runtime import manual
+from tests.e2e.advice import ACCOUNT, types
+from tests.e2e.newcomer import newcomer_fixture  # noqa: F401 - a fixture
+from tests.e2e.test_certificates import NAME, state_of
+from tests.e2e.test_common_outages import KUBEADM, assert_served, gateway_answers, trust, with_a_past
+from tests.e2e.test_init import await_wal, needs_systemd
+from tests.terminal import commands_in
+
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
+
+SNAPSHOTS = "/opt/rke/etcd-snapshots"
+
+
+def first_command(operator, *more):
+    return operator.type(
+        f"fleetrecover recover --from root@{operator.lab.hosts[0].address} --cluster prod {' '.join(more)}"
+    )
+
+
+@needs_systemd
+def test_a_file_gives_the_hosts_and_they_tell_the_sudo_and_the_runtime(newcomer):
+    lab, operator = newcomer(3, runtime="systemd")
+    operator, keys = operator.with_sudo_password(), with_a_past(lab)
+    assert all(lab.client().verify(keys, host.name).whole for host in lab.hosts)
+    lab.power_off("etcd1", "etcd2")
+    hosts = "".join(f"{host.name} ansible_host={host.address}\n" for host in lab.hosts)
+    (operator.home / "inventory").write_text(f"[etcd_cluster]\n{hosts}[all:vars]\nansible_user={ACCOUNT}\n")
+    line = "fleetrecover recover --from inventory --cluster prod --dead etcd1,etcd2"
+    refused = operator.type(line)
+    assert (refused.code, "--group" in refused.text) == (3, True)
+    assert operator.type(f"{line} --group etcd_cluster").code == 10
+    written = tomllib.loads((operator.home / "hosts.toml").read_text())
+    assert (written["ssh"]["sudo"], written["etcd"]["runtime"]) == (True, "systemd")
+    assert lab.client().verify(keys, "etcd3").whole
+
+
+def test_another_etcd_beside_a_healthy_one_is_named_and_its_command_starts_it(newcomer):
+    lab, operator = newcomer(1)
+    image = rke.image_name(lab.state.etcd)
+    lab.shell("etcd1", f"docker run -d --name shop -v /srv/shop:/data --entrypoint etcd {image} --data-dir=/data")
+    await_wal(lab, "/srv/shop")
+    lab.shell("etcd1", "docker stop shop")
+    screen = first_command(operator)
+    assert (screen.code, "container shop (exited)" in screen.text) == (0, True)
+    [line] = [each for each in commands_in(screen.text) if "--instance" in each]
+    assert operator.type(f"{line} --cluster prod").code == 0
+    assert lab.shell("etcd1", "docker inspect -f '{{.State.Status}}' shop etcd").split() == ["running", "running"]
+
+
+def test_several_members_on_one_host_are_refused_and_the_printed_command_starts_them(newcomer):
+    lab, operator = newcomer(1)
+    names, image = ["store-a", "store-b"], rke.image_name(lab.state.etcd)
+    peers = ",".join(f"{name}=http://127.0.0.1:{port}" for port, name in enumerate(names, 3380))
+    lab.remove_etcd("etcd1")
+    lab.wipe("etcd1")
+    for port, name in enumerate(names, 3380):
+        flags = f"--name {name} --data-dir /data --initial-cluster {peers}"
+        flags += f" --listen-peer-urls http://127.0.0.1:{port} --initial-advertise-peer-urls http://127.0.0.1:{port}"
+        flags += (
+            f" --listen-client-urls http://127.0.0.1:{port + 10} --advertise-client-urls http://127.0.0.1:{port + 10}"
+        )
+        lab.shell(
+            "etcd1",
+            f"docker run -d --name {name} --network host -v /srv/{name}:/data --entrypoint etcd {image} {flags}",
+        )
+        await_wal(lab, f"/srv/{name}")
+    lab.shell("etcd1", "docker stop -t 1 store-a store-b")
+    screen = first_command(operator)
+    assert (screen.code, "container store-a, container store-b" in screen.text) == (3, True)
+    assert not (operator.home / "hosts.toml").exists()
+    operator.follow(screen)
+    assert lab.shell("etcd1", "docker inspect -f '{{.State.Status}}' store-a store-b").split() == ["running", "running"]
+
+
+def test_a_refusal_names_the_wrong_certificates_of_every_host(newcomer):
+    lab, operator = newcomer(3, "3.5.16")
+    authority = pki.Authority()
+    for spec in lab.state.hosts:
+        pair = authority.issue(spec.certificate, ["127.0.0.1"], ["localhost"])
+        files = {
+            "kube-ca": authority.certificate,
+            spec.certificate: pair.certificate,
+            f"{spec.certificate}-key": pair.key,
+        }
+        for name, content in files.items():
+            lab.write(spec.name, f"{rke.SSL}/{name}.pem", content, "600")
+        lab.shell(spec.name, "docker stop -t 1 etcd")
+    screen = first_command(operator)
+    refusal = screen.text.rpartition("fleetrecover: ")[2]
+    assert screen.code in (12, 20) and refusal.count("rke cert rotate") == 1
+    assert all(f"not for {host.address}" in refusal for host in lab.hosts)
+
+
+@types(manual.kubeadm_peer_certificate)
+def test_kubeadm_issues_the_peer_certificates_of_every_host_by_the_printed_commands(newcomer):
+    lab, operator = newcomer(3, "3.5.16", **KUBEADM)
+    keys, authority = with_a_past(lab), pki.Authority("etcd-ca")
+    trust(lab, authority)
+    for host in lab.hosts:
+        wrong = authority.issue("peer", ["10.9.9.9"], ["localhost"])
+        lab.shell(host.name, "cd /etc/kubernetes/pki; rm etcd/* apiserver-etcd-client.*")
+        for name, content in {"ca.crt": authority.certificate, "ca.key": authority.key}.items():
+            lab.write(host.name, f"{pods.PKI}/{name}", content, "600")
+        for phase in ("etcd-server", "etcd-healthcheck-client", "apiserver-etcd-client"):
+            lab.shell(host.name, f"kubeadm init phase certs {phase} --config {kubeadm.CONFIG}")
+        for name, content in {"peer.crt": wrong.certificate, "peer.key": wrong.key}.items():
+            lab.write(host.name, f"{pods.PKI}/{name}", content, "600")
+    lab.flush()
+    lab.power_off(*(host.name for host in lab.hosts))
+    lab.power_on(*(host.name for host in lab.hosts))
+    screen = first_command(operator)
+    assert len([line for line in screen.commands if "etcd-peer" in line]) == 3
+    operator.follow(screen)
+    wait_until(lambda: gateway_answers(lab), "etcd's HTTP gateway", 180, 1)
+    assert_served(lab, keys)
+
+
+# --- only a snapshot is left ---
+
+
+def field(number, body):
+    size, length = len(body), b""
+    while size > 127:
+        size, length = size >> 7, length + bytes([size & 127 | 128])
+    return bytes([number << 3 | 2]) + length + bytes([size]) + body
+
+
+def full_state(lab):
+    state = state_of(lab)
+    nodes = [{"address": host.address, "hostnameOverride": host.hostname, "role": ["etcd"]} for host in lab.state.hosts]
+    config = {"nodes": nodes, "systemImages": {"etcd": rke.image_name(lab.state.etcd)}}
+    return json.dumps({name: part | {"rkeConfig": config} for name, part in state.items()}).encode()
+
+
+def in_the_database(lab):
+    value = b"k8s\0" + field(2, field(2, field(1, NAME.encode()) + field(2, full_state(lab))))
+    key = f"/registry/configmaps/kube-system/{NAME}".encode()
+    body = {"key": base64.b64encode(key).decode(), "value": base64.b64encode(value).decode()}
+    lab.client().connect("etcd1").request("POST", "/v3/kv/put", body)
+    return {"nightly": snapshot_of(lab)}
+
+
+def in_the_zip(lab):
+    with zipfile.ZipFile(packed := io.BytesIO(), "w") as archive:
+        archive.writestr("/backup/nightly", snapshot_of(lab))
+        archive.writestr("/etc/kubernetes/nightly.rkestate", full_state(lab))
+    return {"nightly.zip": packed.getvalue()}
+
+
+def in_a_bundle(lab):
+    with tarfile.open(fileobj=(packed := io.BytesIO()), mode="w:gz") as archive:
+        archive.add(lab.host("etcd1").path(rke.SSL), "etc/kubernetes/.tmp")
+    return {"nightly": snapshot_of(lab), "pki.bundle.tar.gz": packed.getvalue()}
+
+
+def snapshot_of(lab):
+    lab.shell("etcd1", "docker exec etcd etcdctl snapshot save /var/lib/rancher/etcd/saved")
+    return lab.host("etcd1").path("/var/lib/etcd/saved").read_bytes()
+
+
+@pytest.mark.parametrize(
+    ("files_with_state", "source"),
+    [
+        (in_the_database, f"{NAME} in the snapshot"),
+        (in_the_zip, "state file in the snapshot"),
+        (in_a_bundle, "pki.bundle"),
+    ],
+)
+def test_a_snapshot_alone_is_enough(newcomer, files_with_state, source):
+    """`rke remove` has run on every host. The bundle of RKE 0.1 names no image, so the restore asks for one."""
+    lab, operator = newcomer(3, "3.5.16")
+    keys = with_a_past(lab)
+    lab.write("etcd1", f"{rke.SSL}/kube-ca-key.pem", pki.Authority().key, "600")
+    files = files_with_state(lab)
+    for host in lab.hosts:
+        lab.shell(host.name, f"docker rm -f etcd; rm -r /var/lib/etcd/* /etc/kubernetes/*; mkdir -p {SNAPSHOTS}")
+        for name, content in files.items():
+            lab.write(host.name, f"{SNAPSHOTS}/{name}", content, "600")
+    [line] = first_command(operator).commands
+    restored = operator.type(f"{line} --yes prod")
+    if files_with_state is in_a_bundle:
+        assert (restored.code, "--image IMAGE" in restored.text) == (20, True)
+        restored = operator.type(f"{line} --yes prod --image {rke.image_name(lab.state.etcd)}")
+    assert (restored.code, source in " ".join(restored.text.split())) == (0, True)
+    assert_served(lab, keys)
+    assert all("kube-ca-key" not in lab.shell(host.name, f"ls {rke.SSL}") for host in lab.hosts)
+
+
+def test_a_host_of_the_snapshot_that_is_silent_or_has_other_data_is_left_out(newcomer):
+    lab, operator = newcomer(3, "3.5.16")
+    files, image = in_the_database(lab), rke.image_name(lab.state.etcd)
+    lab.power_off("etcd3")
+    for name in ("etcd1", "etcd2"):
+        lab.shell(name, f"docker rm -f etcd; rm -r /var/lib/etcd/*; mkdir -p {SNAPSHOTS}")
+    lab.write("etcd1", f"{SNAPSHOTS}/nightly", files["nightly"], "600")
+    lab.shell("etcd2", f"docker run -d --name etcd -v /var/lib/etcd:/data --entrypoint etcd {image} --data-dir=/data")
+    screen = first_command(operator)
+    hosts = tomllib.loads((operator.home / "hosts.toml").read_text())["hosts"]
+    assert [host["address"] for host in hosts] == [lab.hosts[0].address]
+    assert screen.commands == ["fleetrecover snapshot restore nightly"]
