@@ -59,8 +59,7 @@ from typing import Any
 
 from benchmarks.dataset import QUOTA, Dataset, Outage, etcd_flags
 from fleetrecover.diagnosis.result import Verdict
-from fleetrecover.lab import Lab
-from fleetrecover.lab import host as lab_host
+from fleetrecover.lab import Lab, host as lab_host
 from fleetrecover.lab.client import EtcdFailed, encode
 from fleetrecover.lab.drill import leader_of
 from tests.e2e.conditions import watching

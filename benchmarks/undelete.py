@@ -19,8 +19,7 @@ from pathlib import Path
 
 from benchmarks.dataset import MEAN, QUOTA, etcd_flags, fill, write
 from benchmarks.recovery import Scene
-from fleetrecover.lab import Lab
-from fleetrecover.lab import host as lab_host
+from fleetrecover.lab import Lab, host as lab_host
 from fleetrecover.lab.client import EtcdFailed, encode
 
 PREFIX = "/registry/configmaps/shop/"

@@ -99,6 +99,36 @@ def test_only_remote_imports_fabric_paramiko_and_tenacity():
         assert not libraries & {"fabric", "paramiko", "tenacity", "invoke"}, module
 
 
+def private_names_used(tree):
+    """Yield each name with an underscore that code takes from another of our modules. A module's own name may have one."""
+    imports = [node for node in ast.walk(tree) if isinstance(node, ast.ImportFrom) and "fleetrecover" in node.module]
+    taken = {alias.asname or alias.name: f"{node.module}.{alias.name}" for node in imports for alias in node.names}
+    attributes = (node for node in ast.walk(tree) if isinstance(node, ast.Attribute))
+    through = [f"{taken[node.value.id]}.{node.attr}" for node in attributes if getattr(node.value, "id", "") in taken]
+    for name in (*taken.values(), *through):
+        if name not in MODULES and re.search(r"\._[A-Za-z]\w*$", name) and name.rpartition(".")[0] in MODULES:
+            yield name
+
+
+def test_a_name_with_an_underscore_stays_in_its_file():
+    """`_legacy` rebuilds the planners of an earlier release from the inside of today's."""
+    modules = set(MODULES) - set(modules_of("_legacy"))
+    assert {f"{module}: {name}" for module in modules for name in private_names_used(tree_of(MODULES[module]))} == set()
+
+
+@pytest.mark.parametrize(
+    ("code", "is_found"),
+    [
+        ("from fleetrecover.etcd.bbolt import _page", True),
+        ("from fleetrecover.etcd import bbolt; bbolt._page", True),
+        ("from fleetrecover.etcd import _pages; _pages.Page", False),
+        ("from fleetrecover.language import _", False),
+    ],
+)
+def test_each_use_of_a_private_name_is_found(code, is_found):
+    assert any(private_names_used(ast.parse(code))) is is_found
+
+
 def test_our_own_code_uses_no_old_import_path():
     old = {
         (f"fleetrecover.{module}", entry.partition("=")[0])
@@ -319,6 +349,8 @@ def test_no_exception_is_swallowed():
 # --- the runtime interface ---
 
 RUNTIME_LAYERS = ("docker", "systemd", "runtime", "commands")
+INTERFACE = {"fleetrecover.runtime.manual", "fleetrecover.runtime._definitions", "fleetrecover.runtime._grace"}
+"""The modules that work through the interface, or for every runtime."""
 
 
 def test_layers_above_the_runtime_interface_import_no_implementation():
@@ -327,7 +359,7 @@ def test_layers_above_the_runtime_interface_import_no_implementation():
         *(f"fleetrecover.commands.{name}" for name in ("containers", "supervisors", "pods", "services", "programs")),
     )
     for module in set(MODULES) - set(modules_of(*RUNTIME_LAYERS, "facts", "lab", "_legacy")):
-        names = imports_of(module) - {"fleetrecover.runtime.manual"}  # which works through the interface
+        names = imports_of(module) - INTERFACE
         assert not {name for name in names if name.startswith(hidden)}, module
 
 

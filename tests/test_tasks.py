@@ -22,6 +22,7 @@ from fleetrecover.cli.subcommands import recovery
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.flows import single_step
+from fleetrecover.flows._confirmed import is_confirmed
 from fleetrecover.planning.plan import RevisionAction, RevisionChange
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.records.documents import plan_document
@@ -243,13 +244,13 @@ def test_a_run_is_confirmed_once_and_again_only_if_its_plan_has_changed(tmp_path
     document = plan_document(fleet.survey(), diagnosis, first)
     fleet.do(first.stage("fence").steps)
     _, second = planned(fleet, options)
-    assert not single_step._is_confirmed(second), "another workstation has no journal"
+    assert not is_confirmed(second), "another workstation has no journal"
     with closing(Journal.open(first.cluster, first.run)) as journal:
         journal.write("begin", survivor=first.survivor, plan=document)
     asked = []
     for task in ("keep-data", "reset", "start", *("member-add", "join", "start", "promote") * 2):
         _, plan = planned(fleet, options)
-        asked.append(not single_step._is_confirmed(plan))
+        asked.append(not is_confirmed(plan))
         fleet.do(single_step.ready(plan, task, None)[0])
     assert not any(asked)
     for changed in (
@@ -257,4 +258,4 @@ def test_a_run_is_confirmed_once_and_again_only_if_its_plan_has_changed(tmp_path
         {"left_out": {"n3": "dead"}},
         {"revision": RevisionChange(RevisionAction.KEEP)},
     ):
-        assert not single_step._is_confirmed(replace(second, **changed))
+        assert not is_confirmed(replace(second, **changed))

@@ -9,8 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, TypeVar
 
-from fleetrecover import limits
-from fleetrecover import steps as s
+from fleetrecover import limits, steps as s
 from fleetrecover._compat import old_arguments
 from fleetrecover.apply import driver, instances, isolation, membership, restore, start, waiting
 from fleetrecover.apply.driver import Driver, Handlers

@@ -5,8 +5,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Sequence
 
-from fleetrecover import limits
-from fleetrecover import steps as s
+from fleetrecover import limits, steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.members import host_of_url, port_of_url

@@ -20,7 +20,7 @@ class StartWatch:
 
     def __init__(self, driver: Driver, node: str, container: str) -> None:
         self._driver, self._node, self._container = driver, node, container
-        self._lost = driver._lost_hosts()
+        self._lost = driver.lost_hosts()
         self._crashes: set[tuple[LogRecord, ...]] = set()
         self._fatal = ""
         self._exited_at: float | None = None

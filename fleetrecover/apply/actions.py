@@ -8,8 +8,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from fleetrecover import bounds
-from fleetrecover import steps as s
+from fleetrecover import bounds, steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.commands import actions, probes
 from fleetrecover.diagnosis.advice import to_get_image

@@ -16,8 +16,7 @@ import posixpath
 from collections.abc import Callable
 from dataclasses import asdict, replace
 
-from fleetrecover import limits
-from fleetrecover import steps as s
+from fleetrecover import limits, steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.instances import describe_instance, remove_ours
 from fleetrecover.apply.isolated_access import isolated_ctl, launch_isolated
@@ -25,8 +24,7 @@ from fleetrecover.apply.isolation import await_survivor, isolated_answer, read_p
 from fleetrecover.apply.seed_source import Bumped, SeedPayload, local_copy
 from fleetrecover.apply.waiting import wait
 from fleetrecover.cluster.versions import hashes_compacted, version_of
-from fleetrecover.commands import bump as commands
-from fleetrecover.commands import probes, space
+from fleetrecover.commands import bump as commands, probes, space
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.seed import throw_away
 from fleetrecover.errors import CommandFailed, FormatError, OutcomeUnknown, Unreachable

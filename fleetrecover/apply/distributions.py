@@ -8,8 +8,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import IO
 
-from fleetrecover import limits
-from fleetrecover import steps as s
+from fleetrecover import limits, steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.events import Events
 from fleetrecover.apply.instances import describe_instance

@@ -20,8 +20,7 @@ from functools import partial
 from itertools import takewhile
 from typing import IO, Any, TypeVar
 
-from fleetrecover import limits
-from fleetrecover import steps as s
+from fleetrecover import limits, steps as s
 from fleetrecover._compat import keep_old_names
 from fleetrecover.apply._dead_hosts import require_dead
 from fleetrecover.apply._lost_hosts import LostHosts
@@ -225,14 +224,15 @@ class Driver:
     def reconnect(self) -> Policy:
         """The policy for one wait for a lost node: long enough for a reboot, unless the run can do without the node."""
         policy = RECONNECT_POLICY.stretched(self.survey.fleet.ssh.stretch).with_sleep(self.sleep, self.clock)
-        lost = self._lost_hosts()
+        lost = self.lost_hosts()
 
         def retry_on(error: BaseException) -> bool:
             return isinstance(error, RemoteError) and policy.retry_on(error) and lost.keeps_waiting(error)
 
         return replace(policy, retry_on=retry_on)
 
-    def _lost_hosts(self) -> LostHosts:
+    def lost_hosts(self) -> LostHosts:
+        """Return what decides how long this run waits for a host that it has lost."""
         patience = RECONNECT_POLICY.tries.total * self.survey.fleet.ssh.stretch
         return LostHosts(patience, self.clock, self.events.note, self._takes_writes, self.is_expendable)
 

@@ -35,8 +35,7 @@ from fleetrecover.errors import (
     StoppedPartWay,
     Undetermined,
 )
-from fleetrecover.facts import Lease as HoldFacts
-from fleetrecover.facts import NodeFacts
+from fleetrecover.facts import Lease as HoldFacts, NodeFacts
 from fleetrecover.language import _
 from fleetrecover.model import Command, Host, Result, Transport
 from fleetrecover.remote import READ_POLICY, fan_out, look_at

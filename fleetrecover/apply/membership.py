@@ -8,8 +8,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any
 
-from fleetrecover import limits
-from fleetrecover import steps as s
+from fleetrecover import limits, steps as s
 from fleetrecover._compat import keep_old_names
 from fleetrecover.apply._peer_port import require_peer_port
 from fleetrecover.apply.driver import Driver, member_with

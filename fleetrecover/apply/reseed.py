@@ -20,8 +20,7 @@ from fleetrecover.apply.isolated_access import launch_isolated
 from fleetrecover.apply.isolation import await_proof
 from fleetrecover.apply.peer_copy import copy_directly
 from fleetrecover.apply.seed_source import WORTH_TRYING, WRITTEN, BootResult, SeedPayload, first_of, local_copy
-from fleetrecover.commands import actions, probes
-from fleetrecover.commands import seed as commands
+from fleetrecover.commands import actions, probes, seed as commands
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.errors import CommandFailed, FormatError
 from fleetrecover.etcd.log import HardState, Log, Position, compare_logs

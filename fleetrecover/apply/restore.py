@@ -6,8 +6,7 @@ from collections.abc import Callable
 from dataclasses import asdict, replace
 from pathlib import Path
 
-from fleetrecover import limits
-from fleetrecover import steps as s
+from fleetrecover import limits, steps as s
 from fleetrecover.apply.bump import bump_running
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.instances import describe_instance, is_ours, remove_ours

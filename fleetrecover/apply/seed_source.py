@@ -9,10 +9,8 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Protocol
 
-from fleetrecover import bounds
-from fleetrecover import steps as s
-from fleetrecover.commands import probes
-from fleetrecover.commands import seed as commands
+from fleetrecover import bounds, steps as s
+from fleetrecover.commands import probes, seed as commands
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.bump import KeyDigest
 from fleetrecover.errors import CommandFailed

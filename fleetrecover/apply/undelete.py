@@ -11,10 +11,10 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import groupby
 
-from fleetrecover import limits
-from fleetrecover import steps as s
+from fleetrecover import limits, steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.cluster import objects
+from fleetrecover.cluster._routine import is_heartbeat
 from fleetrecover.cluster.objects import CLAIMS, CONFIG_MAPS, NODE_PORTS, SECRETS, SERVICES, VOLUMES
 from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.commands import history as commands
@@ -22,7 +22,8 @@ from fleetrecover.commands.base import Probe
 from fleetrecover.errors import StoppedPartWay
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.language import _
-from fleetrecover.planning.undelete import Conflict, UndeletePlan, _conflict, _is_heartbeat, fingerprint, key_name
+from fleetrecover.planning._conflicts import conflict_of
+from fleetrecover.planning.undelete import Conflict, UndeletePlan, fingerprint, key_name
 from fleetrecover.planning.undelete_order import transactions
 from fleetrecover.survey.live import RunningMember
 
@@ -217,10 +218,10 @@ def read_back(
             if now is None or objects.is_terminating(now.value):
                 vanished.append(key)
             elif key not in written:
-                conflicts += filter(None, [_conflict(history, write, then, now.value)])
+                conflicts += filter(None, [conflict_of(history, write, then, now.value)])
             elif _is_another(plan.value(history, write) if plan else then, now):
                 vanished.append(key)
-            elif _is_comparable(key, then) and (conflict := _conflict(history, write, then, now.value)):
+            elif _is_comparable(key, then) and (conflict := conflict_of(history, write, then, now.value)):
                 conflicts.append(replace(conflict, state="overwritten", protected=_CHANGED_AGAIN))
     return vanished, conflicts
 
@@ -228,7 +229,7 @@ def read_back(
 def _is_comparable(key: bytes, value: bytes) -> bool:
     """Return whether another value means another content. In an encrypted object, it can be only the status."""
     if objects.name_of(key) is None:
-        return not _is_heartbeat(key)
+        return not is_heartbeat(key)
     return key.startswith((SECRETS, CONFIG_MAPS)) or objects.metadata(value) is not None
 
 

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from fleetrecover import limits
-from fleetrecover import steps as s
+from fleetrecover import limits, steps as s
 from fleetrecover.apply.actions import run_actions
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.instances import instance_state

@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any, TypeVar
 
-from fleetrecover import limits
-from fleetrecover import steps as s
+from fleetrecover import limits, steps as s
 from fleetrecover.apply._start_watch import StartWatch
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.instances import describe_instance, ssh_command

@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from fleetrecover.cli._source import GIVEN, Source
+from fleetrecover.cli._source import GIVEN, ClusterSource
 from fleetrecover.cli.context import connected, say, say_wait
 from fleetrecover.errors import InputError, Undetermined, without_host
 from fleetrecover.language import _, counted, formatted, joined
@@ -37,7 +37,7 @@ class _Found:
     sudo_refusal: Problem | None = None
 
 
-def from_host(source: Source, memory: ReadCache | None = None, *, asks_others: bool = False) -> Draft:
+def from_host(source: ClusterSource, memory: ReadCache | None = None, *, asks_others: bool = False) -> Draft:
     """Log in to one node, checking its host key as always, and draft an inventory from its member list. Raises InputError.
 
     `memory` is the cache for the first survey. With `asks_others`, the hosts that only a snapshot names are surveyed too.
@@ -58,7 +58,7 @@ def from_host(source: Source, memory: ReadCache | None = None, *, asks_others: b
     return draft
 
 
-def from_file(source: Source) -> Draft:
+def from_file(source: ClusterSource) -> Draft:
     """Draft an inventory from a file, with the sudo and the runtime of the first of its hosts that shows an etcd."""
     from fleetrecover.cluster.instances import own_container
 
@@ -105,7 +105,7 @@ def _hosts(draft: Draft) -> str:
     return ", ".join(f"{row.name} ({row.address})" for row in draft.rows)
 
 
-def _survey_of(draft: Draft, source: Source, *, logs: bool) -> Survey:
+def _survey_of(draft: Draft, source: ClusterSource, *, logs: bool) -> Survey:
     from fleetrecover.inventory.draft import render, shared
     from fleetrecover.inventory.loader import parse_fleet
     from fleetrecover.survey.collect import take_survey
@@ -116,7 +116,7 @@ def _survey_of(draft: Draft, source: Source, *, logs: bool) -> Survey:
         return take_survey(fleet, transport, logs=logs)
 
 
-def _drafted(found: _Found, source: Source, others: Sequence[NodeFacts] = ()) -> Draft:
+def _drafted(found: _Found, source: ClusterSource, others: Sequence[NodeFacts] = ()) -> Draft:
     draft = _members(found, source.cluster, others)
     if source.cluster is None:
         named_by = _("the cluster is called {cluster}. You type that name to confirm a change", cluster=draft.cluster)
@@ -288,7 +288,7 @@ def _default_name(node: NodeFacts) -> str:
 # --- the settings ---
 
 
-def _with_settings(draft: Draft, search: SearchResult, source: Source) -> Draft:
+def _with_settings(draft: Draft, search: SearchResult, source: ClusterSource) -> Draft:
     """Add the settings with which the search found etcd, except the defaults, and name the other etcds that it met."""
     from fleetrecover.cluster.instances import own_container
     from fleetrecover.model import EtcdSettings

@@ -41,7 +41,7 @@ Instance = Annotated[
 
 
 @dataclass(frozen=True)
-class Source:
+class ClusterSource:
     """A host or a file that leads to a cluster. The options go into the inventory, and override a file's settings."""
 
     origin: str

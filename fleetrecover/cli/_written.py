@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from fleetrecover.cli._discovery import from_file, from_host, tell_briefly
-from fleetrecover.cli._source import GIVEN, Source
+from fleetrecover.cli._source import GIVEN, ClusterSource
 from fleetrecover.cli.context import open_fleet, say, settings
 from fleetrecover.errors import InputError
 from fleetrecover.language import _
@@ -33,7 +33,7 @@ class WrittenInventory:
 
 
 @contextmanager
-def inventory_from(source: Source) -> Iterator[WrittenInventory | None]:
+def inventory_from(source: ClusterSource) -> Iterator[WrittenInventory | None]:
     """Make the inventory for `recover --from` that of the block: one that lists the host, or else a new one.
 
     The block goes on over the connections that were opened for it. Yields the inventory if it was written from a host.
@@ -58,7 +58,7 @@ def inventory_from(source: Source) -> Iterator[WrittenInventory | None]:
         yield written
 
 
-def _fits(inventory: Path, source: Source) -> bool:
+def _fits(inventory: Path, source: ClusterSource) -> bool:
     """Return whether an inventory has a host of the source. Raises InputError if it contradicts what was typed."""
     from fleetrecover.inventory.loader import load_fleet
 
@@ -85,7 +85,7 @@ def _fits(inventory: Path, source: Source) -> bool:
     return bool(listed)
 
 
-def _typed_settings(fleet: Fleet, host: Host, source: Source) -> Iterator[tuple[str, object, object]]:
+def _typed_settings(fleet: Fleet, host: Host, source: ClusterSource) -> Iterator[tuple[str, object, object]]:
     """Yield each setting that the command line can give, with the inventory's value and the typed one."""
     from fleetrecover.remote.config.settings import TargetResolver
     from fleetrecover.survey.search import instance_of
@@ -106,18 +106,18 @@ def _unusable(problem: str) -> InputError:
     )
 
 
-def _write(source: Source, output: Path, connect_early: Callable[[Host], None]) -> WrittenInventory | None:
+def _write(source: ClusterSource, output: Path, connect_early: Callable[[Host], None]) -> WrittenInventory | None:
     """Write the inventory, and return it with the cache for the recovery's survey.
 
     The wait for dead hosts is the longest part of that survey, so it begins while the given host's WAL is still read.
     """
     from fleetrecover.inventory.draft import render, shared
-    from fleetrecover.inventory.from_node import _configured_peers
+    from fleetrecover.inventory.from_node import configured_peers
     from fleetrecover.survey.reader import ReadCache
     from fleetrecover.util.files import write_private
 
     def connect_to_peers(node: NodeFacts) -> None:
-        for address in _configured_peers(node):
+        for address in configured_peers(node):
             connect_early(replace(node.host, name=address, address=address))
 
     memory = ReadCache(on_instances=connect_to_peers)
@@ -126,7 +126,7 @@ def _write(source: Source, output: Path, connect_early: Callable[[Host], None]) 
     tell_briefly(draft, output)
     given = None if source.is_file else source.host().address
     name = next((row.name for row in draft.rows if row.address == given), None)
-    return None if name is None else WrittenInventory(output, draft, name, memory._with_bookmark_only(GIVEN, name))
+    return None if name is None else WrittenInventory(output, draft, name, memory.with_bookmark_only(GIVEN, name))
 
 
 @contextmanager

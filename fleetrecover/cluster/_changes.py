@@ -7,10 +7,10 @@ from dataclasses import dataclass
 from itertools import pairwise
 
 from fleetrecover.cluster import _content, helm, objects
+from fleetrecover.cluster._routine import ROUTINE_KINDS
 from fleetrecover.cluster.deletions import Scope, deletion_began
 from fleetrecover.cluster.losses import REGISTRY, Effect, classify
 from fleetrecover.cluster.objects import CONFIG_MAPS, NAMESPACES, SECRETS
-from fleetrecover.cluster.removals import _ROUTINE_KINDS
 from fleetrecover.etcd.clock import RevisionClock
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 
@@ -53,7 +53,7 @@ def overwrites_in(history: KeyHistory, scope: Scope) -> list[Overwrite]:
 def _updates(history: KeyHistory, key: bytes, first: int, last: int) -> Iterator[_Update]:
     """Yield the changes of content between two revisions, newest first, without those of controllers and of Helm."""
     kind = objects.kind_of(key)
-    if kind in _ROUTINE_KINDS or helm.is_record(key):
+    if kind in ROUTINE_KINDS or helm.is_record(key):
         return
     for write, earlier in pairwise(history.versions(key, last)):
         if write.revision < first or write.revision <= history.first:

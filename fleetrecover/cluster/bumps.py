@@ -8,12 +8,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 
+from fleetrecover.cluster._revisions import BUMP as BUMP, without_bumps as without_bumps
 from fleetrecover.commands.schedule import BUMP_STEP
 from fleetrecover.facts import NodeFacts, Proof, Survey
 from fleetrecover.util.run_names import started_at
 
-BUMP = 1_000_000_000
-"""The unit of a bump that no clock decides. etcd's documentation suggests it: it covers a week of 1,500 writes a second."""
 _EPOCH = datetime(2025, 1, 1, tzinfo=UTC)
 _RATE = 100_000
 """Revisions for each second since _EPOCH. No cluster writes that fast, and it stays below MAX_LUA_REVISION until 2056."""
@@ -83,32 +82,3 @@ def skipped(nodes: Sequence[NodeFacts], cluster: int | None, low: int, high: int
     """Return how many of the revisions above `low` and up to `high` a cluster has skipped by recorded bumps."""
     between = (proof for proof in standing_bumps(nodes, cluster) if low < proof.served <= high)
     return sum(proof.served - max(proof.revision, low) for proof in between)
-
-
-def without_bumps(difference: int) -> int:
-    """Return a difference of revisions without the bumps in it, judged by its size alone, since `clean` removes their records.
-
-    It is a guess, and right only up to BUMP_STEP / 2 writes. Use it for display, or to keep data that would otherwise be
-    deleted.
-
-    >>> without_bumps(1_000_000_148), without_bumps(148), without_bumps(627_310_249_999_990), without_bumps(20_000_000)
-    (148, 148, -10, 20000000)
-    """
-    return difference if difference < BUMP // 2 else _remainder(difference)
-
-
-def _revisions_since(revision: int, newer: int, entries: int) -> int:
-    """Like `without_bumps`, for the revisions from `revision` to `newer`, whose log index is greater by `entries`.
-
-    A revision that was raised before is raised again in small steps. Those show, because every write takes a log entry.
-
-    >>> _revisions_since(10**12, 10**12 + 30_000_302, 310), _revisions_since(10**12, 10**12 + 30_000_302, 31_000_000)
-    (302, 30000302)
-    """
-    difference = newer - revision
-    was_raised_again = revision >= BUMP and difference > max(entries, 0)
-    return _remainder(difference) if was_raised_again else without_bumps(difference)
-
-
-def _remainder(difference: int) -> int:
-    return (difference + BUMP_STEP // 2) % BUMP_STEP - BUMP_STEP // 2

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import base64
 import hashlib
-import re
 from collections.abc import Iterable
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -14,6 +12,7 @@ from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from cryptography.x509.oid import NameOID
 
+from fleetrecover.cluster._x509 import load_certificates
 from fleetrecover.commands.evidence import CertificateBytes
 from fleetrecover.facts import Certificate, FileFault, NodeFacts
 from fleetrecover.language import _
@@ -23,7 +22,6 @@ _FAULTS = {
     "empty": _("is empty"),
     "directory": _("is a directory, and should be a file"),
 }
-_PEM = re.compile(rb"-----BEGIN (?:X509 )?CERTIFICATE-----([^-]*)-----END")
 
 
 def read_certificate(found: CertificateBytes, now: datetime) -> Certificate:
@@ -39,7 +37,7 @@ def read_certificate(found: CertificateBytes, now: datetime) -> Certificate:
             return replace(_unread(found, _("its content could not be read"), faults), hidden=True)
         return _unread(found, _("the file is not there, or cannot be read"), faults)
     try:
-        (cert, unchanged), *intermediates = _load(found.cert)
+        (cert, unchanged), *intermediates = load_certificates(found.cert)
         names = _names(cert)
         public = cert.public_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
     except (ValueError, UnsupportedAlgorithm) as error:
@@ -67,53 +65,14 @@ def read_certificate(found: CertificateBytes, now: datetime) -> Certificate:
     )
 
 
-def _is_authority(pem: bytes) -> bool:
-    """Return whether a file's first certificate can issue others. One of version 1 can if it has signed itself."""
-    cert, __ = _load(pem)[0]
-    try:
-        return cert.extensions.get_extension_for_class(x509.BasicConstraints).value.ca
-    except x509.ExtensionNotFound:
-        return cert.issuer == cert.subject
-
-
 def _authorities(bundle: bytes) -> tuple[str, ...]:
     """Identify the CAs of a file by their keys: different CAs often have one name, and a renewed CA keeps its key."""
     try:
-        keys = [authority.public_key() for authority, __ in _load(bundle)]
+        keys = [authority.public_key() for authority, __ in load_certificates(bundle)]
     except (ValueError, UnsupportedAlgorithm):
         return ()
     encoded = {key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo) for key in keys}
     return tuple(sorted(hashlib.sha256(each).hexdigest()[:8] for each in encoded))
-
-
-def _load(pem: bytes) -> list[tuple[x509.Certificate, bool]]:
-    """Return each certificate of a file, and whether it was loaded unchanged. Raises ValueError if there is none.
-
-    The CAs of RKE and k3s have the serial number 0, which etcd accepts and `cryptography` has deprecated. Such a number
-    is made positive first. The certificate's name, key and dates still serve, but its own signature no longer verifies.
-    """
-    found = []
-    for block in _PEM.findall(pem):
-        der = base64.b64decode(block)
-        usable = _with_positive_serial(der)
-        found.append((x509.load_der_x509_certificate(usable), usable == der))
-    if not found:
-        raise ValueError("no CERTIFICATE block")
-    return found
-
-
-def _with_positive_serial(der: bytes) -> bytes:
-    """Replace the first byte of a serial number that is zero or negative (RFC 5280, section 4.1)."""
-    at = 0
-    try:
-        for __ in ("Certificate", "TBSCertificate"):
-            at += 2 + (der[at + 1] & 0x7F if der[at + 1] & 0x80 else 0)
-        if der[at] == 0xA0:  # the optional version
-            at += 2 + der[at + 1]
-        serial = der[at + 2 : at + 2 + der[at + 1]]
-    except IndexError:
-        return der
-    return der if int.from_bytes(serial, signed=True) > 0 else der[: at + 2] + b"\x01" + der[at + 3 :]
 
 
 def _faults(found: CertificateBytes) -> tuple[FileFault, ...]:
@@ -176,7 +135,7 @@ def _names(cert: x509.Certificate) -> tuple[str, ...]:
 def _issuers(cert: x509.Certificate, bundle: bytes) -> tuple[x509.Certificate, ...] | None:
     """Return the certificates in the bundle that signed `cert`; None if that cannot be checked."""
     try:
-        authorities = _load(bundle)
+        authorities = load_certificates(bundle)
     except ValueError:
         return None
     found = []

@@ -8,7 +8,8 @@ from dataclasses import dataclass, field, replace
 from itertools import takewhile
 
 from fleetrecover.cluster import objects
-from fleetrecover.cluster.dependencies import _erased_volume
+from fleetrecover.cluster._erased import erased_volume
+from fleetrecover.cluster._routine import SLOW_TICK
 from fleetrecover.cluster.losses import Effect, Losses, classify, summarize
 from fleetrecover.cluster.objects import DEFINITIONS, NAMESPACES, name_of
 from fleetrecover.cluster.recurrence import recurring
@@ -21,8 +22,6 @@ _BURST_SECONDS, _BURST_REVISIONS = 5.0, 20
 _OPEN_BURSTS = 16
 _PAUSE_SECONDS = 30.0
 """A command that deletes many objects can stall this long between two of them."""
-_SLOW_TICK = 15.0
-"""Seconds by which one renewal can advance the clock: a kubelet renews its Lease every 10."""
 
 
 @dataclass(frozen=True)
@@ -191,7 +190,7 @@ def _is_close(clock: RevisionClock, earlier: int, later: int) -> bool:
     if start is None or end is None:
         return later - earlier <= _BURST_REVISIONS
     one_tick_apart = (clock.before(end) or 0) <= earlier
-    return end - start <= (_SLOW_TICK if one_tick_apart else _BURST_SECONDS)
+    return end - start <= (SLOW_TICK if one_tick_apart else _BURST_SECONDS)
 
 
 def _lost(history: KeyHistory, group: Sequence[Removal]) -> dict[bytes, KeyWrite]:
@@ -245,7 +244,7 @@ def _deletion(
         outside=len(everything) - len(lost),
         deleted_again="deleted again" in states and "missing" not in states,
         missing=absent if states["back"] or states["other"] else 0,
-        erased=frozenset(_erased_volume(history, write) for write in lost.values()) - {b""},
+        erased=frozenset(erased_volume(history, write) for write in lost.values()) - {b""},
     )
 
 

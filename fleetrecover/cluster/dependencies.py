@@ -87,29 +87,6 @@ def surviving_volume(history: KeyHistory, key: bytes) -> KeyWrite | None:
     return last_version(history, key)
 
 
-def _was_erased(history: KeyHistory, key: bytes, claim_uid: str) -> bool:
-    """Return whether a volume ever went after this claim under the policy Delete. `undelete` does not change the answer."""
-    for end in history.versions(key):
-        final = history.value_at(key, end.revision - 1) if end.deleted else b""
-        if claim_uid and objects.claim_uid(final) == claim_uid and objects.loses_its_data(final):
-            claim = history.value_at(objects.claim_key(final), end.revision - 1)
-            if not claim or objects.metadata_or_empty(claim).uid not in (claim_uid, ""):
-                return True
-    return False
-
-
-def _erased_volume(history: KeyHistory, write: KeyWrite) -> bytes:
-    """Return the key of the volume of this version of a claim or volume, if that was erased; else empty."""
-    if not write.key.startswith((CLAIMS, VOLUMES)):
-        return b""
-    value = history.value(write)
-    if write.key.startswith(CLAIMS):
-        key, claim_uid = VOLUMES + objects.volume_of(value).encode(), objects.metadata_or_empty(value).uid
-    else:
-        key, claim_uid = write.key, objects.claim_uid(value)
-    return key if _was_erased(history, key, claim_uid) else b""
-
-
 def _claims_of_replicas(history: KeyHistory, key: bytes, value: bytes) -> Iterator[bytes]:
     """Yield the claims of a StatefulSet's pods. Its controller would make a new, empty one for each that is missing."""
     name = objects.name_of(key)

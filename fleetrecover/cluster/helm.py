@@ -6,15 +6,14 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 
 from fleetrecover.cluster import objects
+from fleetrecover.cluster._releases import RECORD
 from fleetrecover.etcd.clock import RevisionClock
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 
 _STORES = (objects.SECRETS, objects.CONFIG_MAPS)
-_RECORD = re.compile(rb"(/registry/(?:secrets|configmaps)/[^/]+/sh\.helm\.release\.v1\.[^/]+\.v)(\d{1,9})")
 _TIMEOUT = 300.0
 """Helm's default for how long it waits, in seconds."""
 _WRITES_TO_DEPLOY = 2
@@ -23,24 +22,13 @@ _WRITES_TO_DEPLOY = 2
 
 def is_record(key: bytes) -> bool:
     """Return whether a key is a release record."""
-    return _RECORD.fullmatch(key) is not None
-
-
-def _release_and_number(key: bytes) -> tuple[bytes, int]:
-    """Return the prefix that the records of a release share, and this record's number. Any other key has neither."""
-    found = _RECORD.fullmatch(key)
-    return (found[1], int(found[2])) if found else (b"", 0)
-
-
-def _is_managed(value: bytes) -> bool:
-    """Return whether an object belongs to a release."""
-    return "meta.helm.sh/release-name" in objects.labels_and_annotations(value)
+    return RECORD.fullmatch(key) is not None
 
 
 def newest_record(history: KeyHistory, key: bytes, value: bytes, at: int) -> KeyWrite | None:
     """Return the newest record, at a revision, of the release to which an object or another record belongs."""
     marks = objects.labels_and_annotations(value)
-    if own := _RECORD.fullmatch(key):
+    if own := RECORD.fullmatch(key):
         prefixes = [own[1]]
     elif release := marks.get("meta.helm.sh/release-name"):
         name = f"{marks.get('meta.helm.sh/release-namespace')}/sh.helm.release.v1.{release}.v"
@@ -50,7 +38,7 @@ def newest_record(history: KeyHistory, key: bytes, value: bytes, at: int) -> Key
     records = {}
     for prefix in prefixes:
         for write in history.under(prefix, at):
-            if (found := _RECORD.fullmatch(write.key)) and found[1] == prefix:
+            if (found := RECORD.fullmatch(write.key)) and found[1] == prefix:
                 records[int(found[2])] = write
     return records[max(records)] if records else None
 

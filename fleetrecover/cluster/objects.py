@@ -20,6 +20,7 @@ from fleetrecover.cluster._encoding import (
     with_fields,
 )
 from fleetrecover.cluster._kept import keep_live
+from fleetrecover.cluster._short_names import SHORT_NAMES
 from fleetrecover.cluster.losses import REGISTRY, Effect, classify
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import protobuf
@@ -41,35 +42,7 @@ DERIVED = ("replicasets", "controllerrevisions", "pods", "endpointslices", "endp
 _API_SERVICES = b"/registry/apiregistration.k8s.io/apiservices/"
 _AUTOMANAGED = "kube-aggregator.kubernetes.io/automanaged"
 _OWN_SERVICE = SERVICES + b"default/kubernetes"
-_SHORT_NAMES = {
-    "cm": "configmaps",
-    "cj": "cronjobs",
-    "ds": "daemonsets",
-    "deploy": "deployments",
-    "ing": "ingresses",
-    "ns": "namespaces",
-    "po": "pods",
-    "pv": "persistentvolumes",
-    "pvc": "persistentvolumeclaims",
-    "rs": "replicasets",
-    "sa": "serviceaccounts",
-    "sts": "statefulsets",
-    "svc": "services",
-    "no": "nodes",
-    "crd": "customresourcedefinitions",
-    "hpa": "horizontalpodautoscalers",
-    "netpol": "networkpolicies",
-    "pdb": "poddisruptionbudgets",
-    "sc": "storageclasses",
-    "crds": "customresourcedefinitions",
-    "csr": "certificatesigningrequests",
-    "ep": "endpoints",
-    "limits": "limitranges",
-    "pc": "priorityclasses",
-    "quota": "resourcequotas",
-    "rc": "replicationcontrollers",
-}
-COMMON_KINDS = frozenset({*_SHORT_NAMES.values(), *WORKLOADS, *DERIVED, "secrets", "roles", "rolebindings"})
+COMMON_KINDS = frozenset({*SHORT_NAMES.values(), *WORKLOADS, *DERIVED, "secrets", "roles", "rolebindings"})
 
 _SUBSETS = 2
 _RANGE, _BITMAP = 2, 3
@@ -120,7 +93,7 @@ class ObjectName:
         [True, True, False]
         """
         (word, __, group), (plural, __, own_group) = typed.kind.lower().partition("."), self.kind.partition(".")
-        forms = (_SHORT_NAMES.get(word), word, f"{word}s", f"{word}es", f"{word[:-1]}ies")
+        forms = (SHORT_NAMES.get(word), word, f"{word}s", f"{word}es", f"{word[:-1]}ies")
         same_group = group == own_group or not (group and own_group)
         return (self.namespace, self.name) == (typed.namespace, typed.name) and plural in forms and same_group
 
@@ -135,12 +108,6 @@ def kind_of(key: bytes) -> str:
     """Return the kind of a key's object; empty where `name_of` has none."""
     name = name_of(key)
     return name.kind if name else ""
-
-
-def _short_kind(kind: str) -> str:
-    """Return a kind as `--object` also takes it: kubectl's short name, or the plural without its group."""
-    plural = kind.partition(".")[0]
-    return next((short for short, each in _SHORT_NAMES.items() if each == plural), plural)
 
 
 def namespace_of(key: bytes) -> str:
@@ -260,12 +227,12 @@ def is_replaceable(key: bytes, value: bytes) -> bool:
 
 def difference(key: bytes, then: bytes, now: bytes) -> str:
     """Return "made-again" or "overwritten" if the object that a key has now lacks the earlier content; else empty."""
-    if then == now or is_derived(key, then) or kind_of(key) == "ipaddresses" or not _lacking_parts(key, then, now):
+    if then == now or is_derived(key, then) or kind_of(key) == "ipaddresses" or not lacking_parts(key, then, now):
         return ""
     return "overwritten" if metadata_or_empty(then).uid == metadata_or_empty(now).uid else "made-again"
 
 
-def _lacking_parts(key: bytes, then: bytes, now: bytes) -> tuple[str, ...]:
+def lacking_parts(key: bytes, then: bytes, now: bytes) -> tuple[str, ...]:
     """Return the parts of an earlier version that the live object does not have."""
     if key.startswith(VOLUMES) and loses_its_data(then) and not loses_its_data(now):
         then = with_retain(then)  # as `undelete` writes it, and as `history` advises

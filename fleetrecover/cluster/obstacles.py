@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import ipaddress
 from collections.abc import Sequence
 
+from fleetrecover.cluster._certificate_checks import covers
 from fleetrecover.cluster.certificates import files_missing
 from fleetrecover.cluster.distributions import lacks_binaries, server_of
 from fleetrecover.commands import node_programs
@@ -92,20 +92,7 @@ def misnamed_certificate(node: NodeFacts) -> bool:
     found = peer_certificate(node)
     if found is None or not found.names:  # older versions of etcd then accept the common name
         return False
-    return not any(_covers(name, host) for name in found.names for host in found.peer_hosts)
-
-
-def _covers(name: str, host: str) -> bool:
-    """Return whether a subject alternative name is valid for a host name or address.
-
-    >>> _covers("*.example.com", "a.Example.com"), _covers("*.example.com", "a.b.example.com"), _covers("fd00::1", "fd00:0::1")
-    (True, False, True)
-    """
-    try:
-        return str(ipaddress.ip_address(host)) == name
-    except ValueError:
-        host = host.lower().rstrip(".")
-        return name.lower().rstrip(".") in (host, f"*.{host.partition('.')[2]}")
+    return not any(covers(name, host) for name in found.names for host in found.peer_hosts)
 
 
 def trusts_other_ca(node: NodeFacts, peer: NodeFacts) -> bool:

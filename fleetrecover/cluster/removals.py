@@ -9,6 +9,7 @@ from itertools import chain, islice
 
 from fleetrecover import bounds
 from fleetrecover.cluster import helm, objects
+from fleetrecover.cluster._routine import ROUTINE_KINDS
 from fleetrecover.cluster.losses import REGISTRY, Effect, classify
 from fleetrecover.cluster.objects import (
     CLAIMS,
@@ -24,8 +25,6 @@ from fleetrecover.cluster.objects import (
 from fleetrecover.etcd.clock import RevisionClock
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 
-_ROUTINE_KINDS = frozenset({"ipaddresses", "certificatesigningrequests", "volumeattachments", "csinodes"})
-"""Kinds that Kubernetes creates and deletes by itself, without an owner that shows it."""
 HOLDERS = (NAMESPACES, DEFINITIONS, CLAIMS, VOLUMES)
 """The kinds that hold data or other objects."""
 _IRREPLACEABLE = (CLAIMS, SECRETS)
@@ -148,7 +147,7 @@ def _has_ended(history: KeyHistory, removal: Removal) -> bool:
     """Return whether an object had served its purpose, so that nothing is lost with it."""
     key, before = removal.key, _version_before(history, removal)
     value = history.value(before)
-    if objects.kind_of(key) in _ROUTINE_KINDS or has_expired(history, before):
+    if objects.kind_of(key) in ROUTINE_KINDS or has_expired(history, before):
         return True
     if not objects.has_finished(key, value):
         return False

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from fleetrecover.cluster._unknown_log import has_unknown_log
 from fleetrecover.facts import NodeFacts
 
 STALLED = 5.0
@@ -12,12 +13,6 @@ _LOGGED_FLUSH = 1.0
 """The seconds from which etcd logs a flush as a stall."""
 SEVERAL_STOPS = 3
 FREQUENT_ELECTIONS = 5
-_LOG_UNKNOWN = "recent-log"
-"""The kind, in `NodeFacts.unknown`, of a log that could not be read. The absence of symptoms then means nothing."""
-
-
-def _has_unknown_log(node: NodeFacts) -> bool:
-    return any(problem.kind == _LOG_UNKNOWN for problem in node.unknown)
 
 
 def has_slow_disk(node: NodeFacts) -> bool:
@@ -32,7 +27,7 @@ def suffers_from_its_disk(node: NodeFacts) -> bool:
         return False
     if node.symptoms is not None and sum(node.symptoms.stalls) >= STALLED:
         return True
-    if _has_unknown_log(node) and node.flush_times is not None and node.flush_times.mean >= _LOGGED_FLUSH:
+    if has_unknown_log(node) and node.flush_times is not None and node.flush_times.mean >= _LOGGED_FLUSH:
         return True
     # Without a leader it cannot serve on any disk.
     return not node.healthy and node.status is not None and node.status.leader_id != 0

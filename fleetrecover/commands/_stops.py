@@ -6,7 +6,7 @@ import re
 from dataclasses import dataclass
 
 from fleetrecover import limits
-from fleetrecover.commands import pods
+from fleetrecover.commands._pod_scripts import DIRECTORIES, ENGINE, SETTINGS
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.shell import node_script, quote
 from fleetrecover.etcd.output import plain_line
@@ -58,5 +58,5 @@ def pod_stops() -> Probe[PodStops]:
         differ = len({driver for __, driver in drivers}) > 1
         return PodStops(sandboxes > 1, tuple(drivers) if differ else ())
 
-    script = pods._DIRECTORIES + pods._ENGINE + node_script("pod-stops.sh", FR_SETTINGS=pods._SETTINGS)
+    script = DIRECTORIES + ENGINE + node_script("pod-stops.sh", FR_SETTINGS=SETTINGS)
     return Probe(Command("pod-stops", script, timeout=limits.PEEK), parse)

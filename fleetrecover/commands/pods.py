@@ -22,69 +22,46 @@ from typing import Any
 
 from fleetrecover import bounds, limits
 from fleetrecover.commands import wal_dir
+from fleetrecover.commands._pod_scripts import (
+    CRICTL,
+    CRIO as CRIO,
+    DETECT,
+    DIRECTORIES,
+    DOCKER as DOCKER,
+    DOCKER_PREFIX as DOCKER_PREFIX,
+    ENGINE,
+    MANIFESTS as MANIFESTS,
+    MEMBER,
+    QUERIES,
+    THEIRS,
+)
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.shell import function, join, node_script, printf, quote, synced
+from fleetrecover.commands.shell import join, node_script, printf, quote, synced
 from fleetrecover.etcd.symptoms import REMOVED
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 
-MANIFESTS = "/etc/kubernetes/manifests"
 CLI = "ctr"
 """Stands for this runtime where a command takes a container CLI."""
 KUBELET = "kubelet-to-start"
-CRIO = "CRI-O"
-"""The name of that runtime in a listing."""
-DOCKER = "Docker"
-"""The name of that runtime in a listing."""
-DOCKER_PREFIX = "fleetrecover-pod-"
-"""Precedes a temporary container's name on Docker, where the operator may have a container called etcd, too."""
 NO_PODMAN = " without podman"
 """The suffix of the version of a CRI-O host that has no Podman to run temporary containers."""
 OWN = "kubelet"
 """Used in place of a container name for the etcd that the kubelet runs."""
 MOST = 262_144
 """Bytes of a manifest that are read."""
-_THEIRS = 'labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
-_OF_CRIO = "--label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system"
-_OF_DOCKER = "--filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system"
-_DOCKER_PID = 'docker inspect --type container --format "{{.State.Pid}}"'
-_CRICTL = "crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s"
-_PID = 'inspect --output go-template --template "{{.info.pid}}"'
-_SETTINGS = (
-    "/var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service"
-    " /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env"
-    " /etc/default/kubelet /etc/sysconfig/kubelet"
-)
-"""The files that configure a kubelet. A later one overrides an earlier one."""
-_DETECT = node_script("pod-detect.sh", FR_SETTINGS=_SETTINGS, FR_CRIO=CRIO, FR_DOCKER=DOCKER).rstrip()
-"""Sets `engine` to the kubelet's container runtime."""
-ENGINE_UNIT = f"{_DETECT}; case $engine in {CRIO}) unit=crio ;; {DOCKER}) unit=docker ;; *) unit=containerd ;; esac\n"
+ENGINE_UNIT = f"{DETECT}; case $engine in {CRIO}) unit=crio ;; {DOCKER}) unit=docker ;; *) unit=containerd ;; esac\n"
 """A line that sets `unit` to the systemd unit of the kubelet's container runtime."""
-_MEMBER = node_script("pod-member.sh").rstrip()
 _TAKE_OVER = 6
 """Seconds to wait for the kubelet to stop a pod."""
 _SLOW_START = 90
 """Seconds to wait for a kubelet that starts a pod only after several requests to the API server have timed out."""
 _START_POD = limits.START_REBUILT + _SLOW_START
 
-_DIRECTORIES = rf"""
-manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || manifests=
-manifests=${{manifests:-{MANIFESTS}}}
-manifests=${{manifests%/}}
-fenced_dir=$manifests.fleetrecover
-"""
-_QUERIES = (
-    function("cri", f'{_CRICTL} "$@"')
-    + function("crio_pid", f'cri {_PID} "$1"')
-    + function("docker_pid", f'{_DOCKER_PID} "$1"')
-    + function("crio_etcd_ids", f'cri ps "$@" --quiet {_OF_CRIO} | only_of_member cri inspect')
-    + function("docker_etcd_ids", f'docker ps "$@" --quiet --no-trunc {_OF_DOCKER} | only_of_member docker inspect')
-)
-_ENGINE = f"{_MEMBER}\n{_DETECT}\n{_QUERIES}" + node_script("pod-engine.sh", FR_PREFIX=DOCKER_PREFIX, FR_THEIRS=_THEIRS)
-_LOOK = rf"""{_DIRECTORIES}{_ENGINE}kubelet_runs() {{ systemctl is-active --quiet kubelet 2>/dev/null; }}
+_LOOK = rf"""{DIRECTORIES}{ENGINE}kubelet_runs() {{ systemctl is-active --quiet kubelet 2>/dev/null; }}
 manifest_id() {{ {{ stat -c %i "$1"; cat "$1"; }} | sha256sum | cut -c 1-32; }}
 """
 _CHANGE = _LOOK + node_script(
@@ -139,12 +116,12 @@ def version() -> Probe[str]:
     script = f"""for distribution in rke2 k3s; do
   if [ -d "/var/lib/rancher/$distribution/server/db/etcd" ]; then echo "$distribution has its own etcd here" >&2; exit 1; fi
 done
-{_DETECT}
+{DETECT}
 if [ "$engine" = {DOCKER} ]; then
   version=$(docker version --format '{{{{.Server.Version}}}}') || exit 1
   echo "{DOCKER} $version"
 elif [ "$engine" = {CRIO} ]; then
-  version=$({_CRICTL} version) || exit 1
+  version=$({CRICTL} version) || exit 1
   echo "{CRIO} $(echo "$version" | sed -n 's/^RuntimeVersion: *//p')$(command -v podman >/dev/null || echo '{NO_PODMAN}')"
 else
   version=$(ctr version) || exit 1
@@ -190,13 +167,13 @@ def _log_functions(lines: int) -> str:
 
 def log_from_files(lines: int) -> str:
     """Return a script that prints the log of etcd's pod without asking a container runtime."""
-    return f"manifests={MANIFESTS}\n{_MEMBER}\n{_log_functions(lines)}log_from_files\n"
+    return f"manifests={MANIFESTS}\n{MEMBER}\n{_log_functions(lines)}log_from_files\n"
 
 
 def logs(name: str, lines: int) -> Probe[str]:
     """Read the last log lines of a temporary container, or else of each recent container of the kubelet's etcd."""
     log = f'"$fenced_dir"/{quote(name + ".log")}'
-    script = f"""{_DIRECTORIES.lstrip()}{_ENGINE}{_log_functions(lines)}log={log}
+    script = f"""{DIRECTORIES.lstrip()}{ENGINE}{_log_functions(lines)}log={log}
 if [ "$engine" != {DOCKER} ]; then
   if [ -e "$log" ]; then tail -n {lines} "$log"; else log_from_files; fi
 elif [ -e "$log" ]; then
@@ -210,11 +187,11 @@ fi
 
 def has_image(reference: str) -> Probe[str | None]:
     """Read an image's digest (with CRI-O or Docker, its id), or None if it is missing."""
-    script = f"""{_DETECT}
+    script = f"""{DETECT}
 if [ "$engine" = {DOCKER} ]; then
   docker inspect --type image --format '{{{{.Id}}}}' {quote(reference)} 2>/dev/null || docker version >/dev/null
 elif [ "$engine" = {CRIO} ]; then
-  {_CRICTL} images --quiet {quote(reference)}
+  {CRICTL} images --quiet {quote(reference)}
 else
   ctr --namespace k8s.io images ls {quote(f"name=={reference}")} | sed -n '2s/.* \\(sha256:[0-9a-f]*\\) .*/\\1/p'
 fi
@@ -223,8 +200,8 @@ fi
     return Probe(asked, lambda r: r.text.strip() or None)
 
 
-_EXEC = f"{_DIRECTORIES.lstrip()}{_MEMBER}\n{_DETECT}\n{_QUERIES}" + node_script(
-    "pod-exec.sh", FR_OWN=OWN, FR_PREFIX=DOCKER_PREFIX, FR_THEIRS=_THEIRS
+_EXEC = f"{DIRECTORIES.lstrip()}{MEMBER}\n{DETECT}\n{QUERIES}" + node_script(
+    "pod-exec.sh", FR_OWN=OWN, FR_PREFIX=DOCKER_PREFIX, FR_THEIRS=THEIRS
 )
 
 
@@ -430,7 +407,7 @@ def run_once(image: str, words: Sequence[str], mount: tuple[str, str] | None = N
     options = ["--rm", "--network=none", "--security-opt=label=disable", "--user=0:0", "-e", "ETCDCTL_API=3", *volume]
     arguments = f"--name {name} {join([*options, '--entrypoint', words[0], image, *words[1:]])}"
     return (
-        f'if {_DETECT}; [ "$engine" = {CRIO} ]; then podman run --replace --pull=never {arguments}; '
+        f'if {DETECT}; [ "$engine" = {CRIO} ]; then podman run --replace --pull=never {arguments}; '
         f'elif [ "$engine" = {DOCKER} ]; then docker rm --force {name} >/dev/null 2>&1 || true; docker run {arguments}; '
         f"else {{ {ctr} tasks delete --force {name}; {ctr} containers delete {name}; }} >/dev/null 2>&1 || true; "
         f"{ctr} run --rm --env ETCDCTL_API=3 {join([*bind, image])} {name} {join(words)} </dev/null; fi"
@@ -439,7 +416,7 @@ def run_once(image: str, words: Sequence[str], mount: tuple[str, str] | None = N
 
 def placed(names: Sequence[str]) -> Probe[tuple[str, ...]]:
     """Read which of these static pods the kubelet keeps running."""
-    script = f"{_DIRECTORIES.strip()}\n{_placed(names)}\n"
+    script = f"{DIRECTORIES.strip()}\n{_placed(names)}\n"
     return Probe(Command("neighbours", script, timeout=limits.PEEK), lambda result: tuple(result.text.splitlines()))
 
 
@@ -454,7 +431,7 @@ def note_dependents(paths: RunPaths, names: Sequence[str]) -> Action:
     They keep running meanwhile: no interruption can then leave a control plane's manifest out of its directory.
     """
     target = quote(paths.at("stopped"))
-    lines = [*_lines(_DIRECTORIES), "umask 077", f"{_placed(names)} >>{target}", synced(paths.root)]
+    lines = [*_lines(DIRECTORIES), "umask 077", f"{_placed(names)} >>{target}", synced(paths.root)]
     return Action.of(
         "stop-neighbours", lines, shown=_("record which of these static pods run; they are restarted later")
     )
@@ -585,7 +562,7 @@ def let_start(name: str) -> Action:
 def save_image(reference: str) -> Command:
     """Write an image to standard output."""
     image = quote(reference)
-    script = f"""{_DETECT}
+    script = f"""{DETECT}
 case $engine in
   {DOCKER}) docker save {image} ;;
   {CRIO}) podman save {image} ;;
@@ -601,7 +578,7 @@ def load_image(reference: str) -> Action:
     return Action.of(
         "image-load",
         [
-            _DETECT,
+            DETECT,
             f'if [ "$engine" = {DOCKER} ]; then',
             "  docker load >/dev/null",
             f"  docker inspect --type image {quote(reference)} >/dev/null",

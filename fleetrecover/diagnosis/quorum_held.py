@@ -16,15 +16,10 @@ from fleetrecover.cluster.runs import ActiveRun, can_undo
 from fleetrecover.diagnosis.data_advice import conflict_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, ranked, type_of
 from fleetrecover.diagnosis.result import Diagnosis, Verdict, blocked
+from fleetrecover.diagnosis.rules._names import name_findings
 from fleetrecover.diagnosis.rules.damage import undecided_content
 from fleetrecover.diagnosis.rules.histories import ahead_of_cluster_finding, between, wiped_cluster_finding
-from fleetrecover.diagnosis.rules.members import (
-    SPLIT_BRAIN,
-    _name_findings,
-    membership_findings,
-    other_quorum,
-    returned_findings,
-)
+from fleetrecover.diagnosis.rules.members import SPLIT_BRAIN, membership_findings, other_quorum, returned_findings
 from fleetrecover.diagnosis.rules.reachability import (
     NO_SURVIVOR,
     unaccounted_finding,
@@ -66,7 +61,7 @@ def with_quorum(
     degrading = list(membership_findings(survey, live, known, wish))
     degrading += [each for each in found if each.severity is not Severity.INFO and type_of(each.code).degrades]
     degrading += returned_findings(survey, wish, known)
-    found += [*degrading, *_name_findings(known)]
+    found += [*degrading, *name_findings(known)]
     if sides:
         return _split_brain(survey, sides, known, found, run)
     stuck = restarted_wal_finding(live)

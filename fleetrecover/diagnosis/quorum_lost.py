@@ -31,8 +31,12 @@ from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, forbi
 from fleetrecover.diagnosis.result import Diagnosis, Verdict, blocked
 from fleetrecover.diagnosis.rules.certificates import expired_quorum_finding, validity_findings
 from fleetrecover.diagnosis.rules.damage import explained_by_damage
-from fleetrecover.diagnosis.rules.elections import EXITS as EXITS  # noqa: PLC0414 - released under this module
-from fleetrecover.diagnosis.rules.elections import failed_start_finding, separation_finding, why_not_started
+from fleetrecover.diagnosis.rules.elections import (
+    EXITS as EXITS,
+    failed_start_finding,
+    separation_finding,
+    why_not_started,
+)
 from fleetrecover.diagnosis.rules.histories import DIVERGED, two_histories
 from fleetrecover.diagnosis.rules.hosts import obstacle, survivor_obstacle
 from fleetrecover.diagnosis.rules.instances import CRASH_LOOP, runtime_finding

@@ -22,6 +22,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, fields, is_dataclass, replace
 from typing import Any, Literal
 
+from fleetrecover.docker._passwords import with_cover
 from fleetrecover.docker.options import TABLE, Option
 from fleetrecover.docker.parts import (
     Device,
@@ -293,12 +294,6 @@ def needs_api(spec: ContainerSpec) -> tuple[tuple[str, str], ...]:
     return tuple(sorted(found.items()))
 
 
-_SECRET = re.compile(r"PASS|SECRET|TOKEN|CREDENTIAL|PRIVATE|ETCDCTL_USER|(?<!PUBLIC_)KEY(?![_-]FILE)", re.IGNORECASE)
-
-
-_KNOWN = re.compile(r"ETCD(CTL)?_\w+|PATH|HOME|HOSTNAME|TERM|TZ|LANG|LC_\w+|GO(DEBUG|GC|MAXPROCS|MEMLIMIT|TRACEBACK)")
-"""Variables whose values may be shown unless they look secret. All others may hold anything, so they are masked."""
-_IN_URL = re.compile(r"(?<=://)[^/\s@]+@")
 _TOO_SHORT = 4
 """Shorter values cannot be distinguished from ordinary words in a text."""
 
@@ -309,178 +304,13 @@ def masked(spec: ContainerSpec) -> ContainerSpec:
     Values of variables that are not etcd's, or look secret; of labels, log options and flags that look secret, in a
     script too; users and passwords in URLs; the health check; and each password wherever else it appears.
     """
-    return _hidden(spec)[0]
+    return with_cover(spec)[0]
 
 
 def secrets_of(spec: ContainerSpec) -> tuple[str, ...]:
     """Return the values that `masked` hides, longest first, for redacting container and runtime output."""
-    found = _hidden(spec)[1].found
+    found = with_cover(spec)[1].found
     return tuple(sorted((value for value in found if len(value) >= _TOO_SHORT), key=len, reverse=True))
-
-
-def _passwords_of(spec: ContainerSpec) -> set[str]:
-    """Return those of the hidden values that are known to be secret. Any other may be a name or an address."""
-    return _hidden(spec)[1].passwords
-
-
-def _passwords_in(script: str) -> set[str]:
-    """Return the passwords in a line of shell, such as a ProxyCommand."""
-    cover = _Cover()
-    cover.words((script,))
-    return cover.passwords
-
-
-def _hidden(spec: ContainerSpec) -> tuple[ContainerSpec, _Cover]:
-    cover = _Cover()
-    shown = cover.container(spec)
-    # A password can appear in a field before the one that shows it to be a password.
-    return cover.container(spec) if cover.passwords else shown, cover
-
-
-_HARMLESS = ("initial-cluster-token", "auth-token", "auth-token-ttl")
-_GIVEN = re.compile(
-    r"""(?<![\w./-])(?P<name>-+[A-Za-z][\w-]*(?:=|\s+(?!-))|[A-Za-z_]\w*=)(?P<value>(?:'[^']*'|"[^"]*"|[^\s;&|'"])+)"""
-)
-"""In a script: `--flag=value`, `--flag value`, `NAME=value`, the value quoted or not."""
-_LOGIN = re.compile(r"""(?<![\w-])(?:-u|--user|--proxy-user|--proxy-auth)(?:=|\s+)['"]?[^\s:'"]+:(?P<value>[^\s'"]+)""")
-_SSHPASS = re.compile(r"""\bsshpass\s+-p\s*(?P<value>'[^']*'|"[^"]*"|\S+)""")
-_PASSWORD = re.compile(r"(PASS(WORD|WD|PHRASE)|(^|[_-]|SSH)PASS|ACCESS_KEY|ETCDCTL_USER)$", re.IGNORECASE)
-"""Names whose value is the secret itself, even if it looks like a path."""
-_CREDENTIAL = re.compile(r"(SECRET|TOKEN|CREDENTIALS?|(API|SECRET)[_-]?KEY)$", re.IGNORECASE)
-_DISTINCT = 8
-"""A shorter password is not looked for in other fields, where it may be a part of any name."""
-
-
-class _Cover:
-    """Masks secrets and records their values."""
-
-    def __init__(self) -> None:
-        self.found: set[str] = set()
-        self.passwords: set[str] = set()
-
-    def container(self, spec: ContainerSpec) -> ContainerSpec:
-        image = spec.from_image
-        if image is not None:
-            # An image's other variables are public, and their values are ordinary words.
-            env = tuple(self.variable(each) if _SECRET.search(each.partition("=")[0]) else each for each in image.env)
-            image = replace(image, env=env, healthcheck=self._health(image.healthcheck))
-        return replace(
-            spec,
-            env=tuple(self.variable(entry) for entry in spec.env),
-            labels=self.pairs(spec.labels),
-            annotations=self.pairs(spec.annotations),
-            log_opts=self.pairs(spec.log_opts),
-            command=None if spec.command is None else self.words(spec.command),
-            entrypoint=None if spec.entrypoint is None else self.words(spec.entrypoint),
-            healthcheck=self._health(spec.healthcheck),
-            mounts=tuple(replace(mount, options=self._mount_options(mount.options)) for mount in spec.mounts),
-            from_image=image,
-        )
-
-    def _mount_options(self, options: tuple[tuple[str, str], ...]) -> tuple[tuple[str, str], ...]:
-        """Mask a volume's option whole if a part of it looks secret, as in `o=username=me,password=…`."""
-        return tuple(
-            (name, self._shown(name, value, name == "volume-opt" and bool(_SECRET.search(value))))
-            for name, value in options
-        )
-
-    def _health(self, check: Healthcheck | None) -> Healthcheck | None:
-        """Mask a health check's whole command: it logs in with any program, and so can have a password in any form."""
-        if check is None or check.test is None or len(check.test) < 2:
-            return check
-        self.words(check.test[1:])
-        return replace(check, test=(check.test[0], "***"))
-
-    def variable(self, entry: str) -> str:
-        name, equals, value = entry.partition("=")
-        if not equals or not value:
-            return entry
-        known = _KNOWN.fullmatch(name) is not None
-        secret = not known or (_SECRET.search(name) is not None and not _is_path(name, value))
-        return f"{name}={self._shown(name, value, secret)}"
-
-    def pairs(self, pairs: tuple[tuple[str, str], ...]) -> tuple[tuple[str, str], ...]:
-        return tuple((name, self._shown(name, value, bool(value and _SECRET.search(name)))) for name, value in pairs)
-
-    def words(self, words: tuple[str, ...]) -> tuple[str, ...]:
-        """Mask a command. A flag's value follows a `=` in the same argument, or is the next argument."""
-        shown: list[str] = []
-        before = ""
-        for word in words:
-            name, equals, value = word.partition("=")
-            if not word.startswith("-") and self._secret(before, word):
-                shown.append(self._star(before, word))
-            elif equals and name.startswith("-"):
-                shown.append(f"{name}={self._shown(name, value, self._secret(name, value))}")
-            else:
-                shown.append(self._text(_GIVEN.sub(self._given, word)))
-            before = word if word.startswith("-") and not equals else ""
-        return tuple(shown)
-
-    def _given(self, found: re.Match[str]) -> str:
-        name, value = found["name"].rstrip("= \t\n"), found["value"]
-        if not self._secret(name, value):
-            return found[0]
-        return found["name"] + self._star(name, value.strip("\"'"))
-
-    def _given_password(self, found: re.Match[str]) -> str:
-        """Like `_given`, but only if the name leaves no doubt: a value may be a list such as `keystone=https://…`."""
-        return self._given(found) if _password_in(found["name"].rstrip("= \t\n"), found["value"]) else found[0]
-
-    def _login(self, found: re.Match[str]) -> str:
-        value = found["value"].strip("\"'")
-        if found.re is _LOGIN and (value.isdecimal() or value.startswith("$")):  # a group id, or a variable
-            return found[0]
-        return found[0].removesuffix(found["value"]) + self._star("password", value)
-
-    @staticmethod
-    def _secret(name: str, value: str) -> bool:
-        """Return whether the value of a flag or script variable is a secret. A file path is not."""
-        if name == "--user":  # etcdctl's NAME:PASSWORD, unless it is UID:GID
-            return re.fullmatch(r"[^:]+:(?!\d*$|\$).+", value) is not None
-        if not value or _is_path(name, value):
-            return False
-        return name.lstrip("-") not in _HARMLESS and bool(_SECRET.search(name))
-
-    def _shown(self, name: str, value: str, secret: bool) -> str:
-        return self._star(name, value) if secret else self._text(value)
-
-    def _star(self, name: str, value: str) -> str:
-        if value == "***":  # an earlier rule has masked it
-            return value
-        self.found.add(value)
-        self._text(value)  # for the passwords inside it, as in a proxy's URL
-        if password := _password_in(name, value):
-            self.found.add(password)
-            self.passwords.add(password)
-        return "***"
-
-    def _text(self, text: str) -> str:
-        """Mask the secrets within a value, which may be a script or a URL."""
-        for user in _IN_URL.findall(text):
-            password = user.rstrip("@").partition(":")[2]
-            self.found |= {user.rstrip("@"), password}
-            self.passwords |= {password} - {""}
-        text = _GIVEN.sub(self._given_password, _IN_URL.sub("***@", text))
-        text = _SSHPASS.sub(self._login, _LOGIN.sub(self._login, text))
-        for password in sorted(self.passwords, key=len, reverse=True):
-            if len(password) >= _DISTINCT and not text.startswith("/"):
-                text = text.replace(password, "***")
-        return text
-
-
-def _is_path(name: str, value: str) -> bool:
-    return value.lstrip("\"'").startswith("/") and not _PASSWORD.search(name)
-
-
-def _password_in(name: str, value: str) -> str:
-    """Return the password that a masked value is or has; empty if its name does not say that it is one."""
-    if value.startswith("$"):
-        return ""
-    if name in ("--user", "ETCDCTL_USER"):
-        return value.partition(":")[2]
-    is_harmless = name.lower().replace("_", "-").endswith(_HARMLESS) or _is_path(name, value)
-    return value if not is_harmless and (_PASSWORD.search(name) or _CREDENTIAL.search(name)) else ""
 
 
 def render(spec: ContainerSpec, *, cli: str = "docker", verb: Literal["run", "create"] = "run") -> str:

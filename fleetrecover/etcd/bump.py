@@ -10,12 +10,21 @@ room for them. So the bucket gets a page of its own at the end of the file. No o
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import dataclass
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt
-from fleetrecover.etcd.bbolt import _BUCKET, _HEADER, _LEAF_ELEMENT, _META, MetaPage, Plan, _metas, _Page, _Tree
+from fleetrecover.etcd._pages import (
+    BUCKET_HEADER,
+    LEAF_ELEMENT,
+    META_FIELDS,
+    PAGE_HEADER,
+    Page,
+    PageTree,
+    leaf_page,
+    read_metas,
+)
+from fleetrecover.etcd.bbolt import MetaPage, Plan
 from fleetrecover.language import _
 
 COMPACTION_KEYS = (b"finishedCompactRev", b"scheduledCompactRev")
@@ -31,26 +40,26 @@ class Patch:
 
 def bump_plan(source: str, revision: int) -> Plan[tuple[Patch, ...]]:
     """Plan the reading of the few pages that are needed, and return the patches that set the revision. Raises FormatError."""
-    meta = yield from _metas(source)
-    tree = _Tree(meta, source)
+    meta = yield from read_metas(source)
+    tree = PageTree(meta, source)
     pointer, value = yield from _find_meta_bucket(tree)
     bucket = tree.bucket(value)
     (leaf,) = [bucket.inline] if bucket.inline is not None else (yield from tree.load([bucket.root]))
     stored = {key: each for __, key, each in tree.pairs(leaf)} if leaf.flags == bbolt.LEAF else {}
     stored |= dict.fromkeys(COMPACTION_KEYS, revision.to_bytes(8, "big") + b"_" + bytes(8))
     page_id = bucket.root or meta.high_water
-    page = _leaf_page(page_id, stored)
+    page = leaf_page(page_id, stored)
     if leaf.flags != bbolt.LEAF or max(len(leaf.data), len(page)) > meta.page_size:
         raise FormatError(_("the bucket `meta` is larger than one page"), source=source)
     written = Patch(page_id * meta.page_size, page.ljust(meta.page_size, b"\0"))
     if bucket.inline is None:
         return (written,)
     # bbolt ignores the old inline page behind the bucket's header once the header names a root page.
-    header = Patch(pointer, _BUCKET.pack(page_id, _BUCKET.unpack_from(value)[1]))
+    header = Patch(pointer, BUCKET_HEADER.pack(page_id, BUCKET_HEADER.unpack_from(value)[1]))
     return written, (yield from _one_more_page(meta, source)), header
 
 
-def _find_meta_bucket(tree: _Tree) -> Plan[tuple[int, bytes]]:
+def _find_meta_bucket(tree: PageTree) -> Plan[tuple[int, bytes]]:
     """Return the file offset and the value of the root bucket's entry for `meta`."""
     page_id = tree.meta.root
     for __ in range(bbolt.MAX_DEPTH):
@@ -62,31 +71,22 @@ def _find_meta_bucket(tree: _Tree) -> Plan[tuple[int, bytes]]:
     raise tree.fail(_("the tree is more than {max_depth} levels deep", max_depth=bbolt.MAX_DEPTH), 0)
 
 
-def _entry(tree: _Tree, page: _Page) -> tuple[int, bytes]:
+def _entry(tree: PageTree, page: Page) -> tuple[int, bytes]:
     for position, (flags, key, value) in enumerate(tree.pairs(page)):
         if key == b"meta" and flags & bbolt.BUCKET_LEAF:
-            element = _HEADER.size + position * _LEAF_ELEMENT.size
-            start = _LEAF_ELEMENT.unpack_from(page.data, element)[1]
+            element = PAGE_HEADER.size + position * LEAF_ELEMENT.size
+            start = LEAF_ELEMENT.unpack_from(page.data, element)[1]
             return page.offset + element + start + len(key), value
     raise tree.fail(_("the database has no bucket `meta`"), page.offset)
 
 
-def _leaf_page(page_id: int, pairs: Mapping[bytes, bytes]) -> bytes:
-    elements, body = b"", b""
-    for position, (key, value) in enumerate(sorted(pairs.items())):
-        start = (len(pairs) - position) * _LEAF_ELEMENT.size + len(body)  # relative to the element
-        elements += _LEAF_ELEMENT.pack(0, start, len(key), len(value))
-        body += key + value
-    return _HEADER.pack(page_id, bbolt.LEAF, len(pairs), 0) + elements + body
-
-
 def _one_more_page(meta: MetaPage, source: str) -> Plan[Patch]:
     """Return the patch that raises the high-water mark in the current meta page."""
-    offsets = (_HEADER.size, meta.page_size + _HEADER.size)
-    stored = yield [(offset, _META.size) for offset in offsets]
+    offsets = (PAGE_HEADER.size, meta.page_size + PAGE_HEADER.size)
+    stored = yield [(offset, META_FIELDS.size) for offset in offsets]
     for offset, data in zip(offsets, stored, strict=True):
-        *fields, high_water, txid, checksum = _META.unpack(data)
+        *fields, high_water, txid, checksum = META_FIELDS.unpack(data)
         if txid == meta.txid and checksum == bbolt.fnv64a(data[:-8]):
-            body = _META.pack(*fields, high_water + 1, txid, 0)[:-8]
+            body = META_FIELDS.pack(*fields, high_water + 1, txid, 0)[:-8]
             return Patch(offset, body + bbolt.fnv64a(body).to_bytes(8, "little"))
     raise FormatError(_("the database changed while it was read"), source=source)

@@ -14,7 +14,9 @@ from typing import NamedTuple
 
 from fleetrecover.errors import FormatError, OddAnswer
 from fleetrecover.etcd import bbolt, integrity
-from fleetrecover.etcd.bbolt import DbFacts, Plan, Ranges, ReadPages, _Bucket, _Page, _Tree
+from fleetrecover.etcd._pages import Bucket, Page, PageTree, valid_metas
+from fleetrecover.etcd._versions import parse_version
+from fleetrecover.etcd.bbolt import DbFacts, Plan, Ranges, ReadPages
 from fleetrecover.etcd.integrity import KeyVersion
 
 _MOST_PAGES = 2048
@@ -76,11 +78,11 @@ def cached(read: ReadPages) -> ReadPages:
 
 def last_commit(read: ReadPages, db: DbFacts) -> LastCommit | None:
     """Compare the two transactions; None if the previous one is unreadable. Raises FormatError for a row that is not etcd's."""
-    metas = sorted(integrity._metas(read), key=lambda meta: meta.txid, reverse=True)
+    metas = sorted(valid_metas(read), key=lambda meta: meta.txid, reverse=True)
     if len({meta.root for meta in metas}) != 2:  # one meta page is lost, or both name the same tree
         return None
-    now = _Side(_Tree(metas[0], "db"))
-    before = _Side(_Tree(metas[1], "db"))
+    now = _Side(PageTree(metas[0], "db"))
+    before = _Side(PageTree(metas[1], "db"))
     try:
         commit, complete_until = bbolt.drive(_compared(now, before, db), read)
     except OddAnswer:  # the host failed, which says nothing about the file
@@ -125,14 +127,14 @@ def _compared(now: _Side, before: _Side, db: DbFacts) -> Plan[tuple[LastCommit, 
     return LastCommit(index, tuple(beyond), removed, leases=leases), complete_until
 
 
-def _consistent_index(tree: _Tree, meta: _Bucket) -> Plan[int]:
+def _consistent_index(tree: PageTree, meta: Bucket) -> Plan[int]:
     for __, key, value in (yield from tree.contents(meta)):
         if key == b"consistent_index":
             return int.from_bytes(value, "big")
     return 0
 
 
-def _rewritten_leases(tree: _Tree, old: _Bucket, new: _Bucket) -> Plan[frozenset[int] | None]:
+def _rewritten_leases(tree: PageTree, old: Bucket, new: Bucket) -> Plan[frozenset[int] | None]:
     """Read the previous transaction's lease ids; None unless the last one wrote pages of their own for them."""
     if new.root in (0, old.root):  # an inline bucket is part of the root page, and cannot be lost alone
         return None
@@ -185,7 +187,7 @@ class _Link(NamedTuple):
 class _Side:
     """One tree's bucket `key`, read level by level. `level` has the pages to read next, and `last` is its last row."""
 
-    tree: _Tree
+    tree: PageTree
     level: list[_Link] = field(default_factory=list)
     height: int = 0
     last: bytes = b""
@@ -197,20 +199,20 @@ class _Side:
         for position in sorted(positions):
             if position < self.since:
                 continue
-            version = integrity._version((0, position, self.rows[position]))
+            version = parse_version((0, position, self.rows[position]))
             if version.key:  # a revision bump writes a row without one
                 versions.append(version)
         return tuple(versions)
 
-    def read_buckets(self) -> Plan[dict[bytes, _Bucket]]:
+    def read_buckets(self) -> Plan[dict[bytes, Bucket]]:
         buckets = {}
-        for flags, name, value in (yield from self.tree.contents(_Bucket(self.tree.meta.root))):
+        for flags, name, value in (yield from self.tree.contents(Bucket(self.tree.meta.root))):
             if flags & bbolt.BUCKET_LEAF:
                 buckets[name] = self.tree.bucket(value)
         _require({_KEY, _META, _LEASE} <= buckets.keys())
         return buckets
 
-    def measure(self, bucket: _Bucket) -> Plan[None]:
+    def measure(self, bucket: Bucket) -> Plan[None]:
         """Find `height` and `last`, along the tree's right edge."""
         if bucket.inline is not None:
             self.take(bucket.inline, _Link(0))
@@ -235,7 +237,7 @@ class _Side:
             _require((page.flags == bbolt.LEAF) == (self.height == 0))  # all leaves of a B+ tree are at one depth
             self.take(page, link)
 
-    def take(self, page: _Page, link: _Link) -> None:
+    def take(self, page: Page, link: _Link) -> None:
         """Collect a leaf's rows, or a branch's children."""
         keys = []
         if page.flags == bbolt.LEAF:

@@ -15,14 +15,14 @@ import heapq
 import struct
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from itertools import pairwise
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, protobuf
+from fleetrecover.etcd._pages import Bucket, PageTree, leaf_page, valid_metas
+from fleetrecover.etcd._versions import Element, KeyVersion as KeyVersion, parse_version
 from fleetrecover.etcd.bbolt import BRANCH, BUCKET_LEAF, LEAF, DbFacts, MetaPage, Ranges, ReadPages
-from fleetrecover.etcd.bump import _leaf_page
-from fleetrecover.etcd.protobuf import BYTES, VARINT
 from fleetrecover.language import _
 
 _HEADER = struct.Struct("<QHHI")
@@ -43,18 +43,6 @@ class PagePatch:
 
     offset: int
     data: str
-
-
-@dataclass(frozen=True)
-class KeyVersion:
-    """One row of the bucket `key`. `value` is None for a deletion."""
-
-    key: bytes
-    revision: int
-    value: bytes | None = field(repr=False)
-    created: int = 0
-    version: int = 0
-    lease: int = 0
 
 
 @dataclass(frozen=True)
@@ -110,7 +98,7 @@ def walk(read: ReadPages, db: DbFacts, wanted: Set[bytes] = frozenset(), *, prun
     meta = bbolt.read_meta(read)
     rows = _Rows(gapless_above(db), wanted)
     walker = _Walker(read, meta, rows.open_gap)
-    buckets: list[_Element] = []
+    buckets: list[Element] = []
     walker.bucket(meta.root, buckets.extend)
     for flags, name, value in buckets:
         if not flags & BUCKET_LEAF or len(value) < 16:
@@ -124,7 +112,7 @@ def walk(read: ReadPages, db: DbFacts, wanted: Set[bytes] = frozenset(), *, prun
     return replace(rows.tree(), dropped=tuple(walker.dropped), patches=tuple(walker.patches))
 
 
-def _leases(rows: list[_Element]) -> None:
+def _leases(rows: list[Element]) -> None:
     if any(len(key) != 8 for _flags, key, _value in rows):
         raise FormatError(FOREIGN_PAGE, source="db")
 
@@ -141,12 +129,10 @@ def intact_tree(found: Sequence[tuple[bytes, bytes]], wanted: Set[bytes]) -> Tre
     return rows.tree()
 
 
-_Element = tuple[int, bytes, bytes]
-"""Flags, key and value of a leaf's element."""
-_Visit = Callable[[list[_Element]], None]
+_Visit = Callable[[list[Element]], None]
 
 
-def _leaf(page: bytes, name: str) -> list[_Element]:
+def _leaf(page: bytes, name: str) -> list[Element]:
     count = int.from_bytes(page[10:12], "little")
     if len(page) < 16 + 16 * count:
         raise FormatError(_("{name} claims more elements than fit", name=name), source="db")
@@ -270,12 +256,12 @@ class _Rows:
         self.floor, self.wanted = floor, wanted
         self.previous = (floor, -1)
         self.missing = self.first_missing = 0
-        self.last: _Element | None = None
-        self.last_put: _Element | None = None
-        self.keys: dict[bytes, _Element] = {}
+        self.last: Element | None = None
+        self.last_put: Element | None = None
+        self.keys: dict[bytes, Element] = {}
         self.gaps: list[Gap] = []
 
-    def add(self, rows: list[_Element]) -> None:
+    def add(self, rows: list[Element]) -> None:
         if any(len(key) not in (17, 18) or key[8:9] != b"_" for _flags, key, _value in rows):
             raise FormatError(_("a key of the bucket `key` is not a revision"), source="db")
         for row in rows:
@@ -286,18 +272,18 @@ class _Rows:
             if len(revision) == 17:
                 self.last_put = row
                 if self.gaps and self.gaps[-1].after is None:
-                    self.gaps[-1] = replace(self.gaps[-1], after=_version(row))
+                    self.gaps[-1] = replace(self.gaps[-1], after=parse_version(row))
             if self.wanted and (key := _key_of(value)) in self.wanted:
                 self.keys[key] = row
 
     def tree(self) -> Tree:
-        last, last_put = (_version(row) if row else None for row in (self.last, self.last_put))
-        keys = {key: _version(row) for key, row in self.keys.items()}
+        last, last_put = (parse_version(row) if row else None for row in (self.last, self.last_put))
+        keys = {key: parse_version(row) for key, row in self.keys.items()}
         return Tree(self.missing, self.first_missing, last, last_put, keys, tuple(self.gaps))
 
     def open_gap(self) -> None:
         if len(self.gaps) < MAX_DROPPED and not (self.gaps and self.gaps[-1].after is None):
-            self.gaps.append(Gap(_version(self.last_put) if self.last_put else None, None))
+            self.gaps.append(Gap(parse_version(self.last_put) if self.last_put else None, None))
 
     def count(self, main: int, sub: int) -> None:
         before, part = self.previous
@@ -307,15 +293,6 @@ class _Rows:
             self.first_missing = self.first_missing or main - absent
             self.missing += lacking
             self.open_gap()
-
-
-def _version(row: _Element) -> KeyVersion:
-    """Parse mvccpb.KeyValue {1 key, 2 create revision, 3 mod revision, 4 version, 5 value, 6 lease}."""
-    _, revision, value = row
-    found = protobuf.message(value, {1: BYTES, 2: VARINT, 4: VARINT, 5: BYTES, 6: VARINT}, source="db")
-    content = protobuf.content(found, 5) if len(revision) == 17 else None
-    main = int.from_bytes(revision[:8], "big")
-    return KeyVersion(protobuf.content(found, 1), main, content, *(protobuf.number(found, each) for each in (2, 4, 6)))
 
 
 def content_at(read: ReadPages, revision: int) -> int:
@@ -346,7 +323,7 @@ def _key_of(value: bytes) -> bytes:
 
 def previous_transaction(read: ReadPages) -> tuple[PagePatch, ...]:
     """Return the patches that make the older meta page count; none unless both meta pages are intact."""
-    metas = _metas(read)
+    metas = valid_metas(read)
     return _meta_patches(min(metas, key=lambda meta: meta.txid)) if len(metas) == 2 else ()
 
 
@@ -370,11 +347,11 @@ def scanned_roots(read: ReadPages, size: int) -> list[tuple[PagePatch, ...]]:
 def with_buckets(read: ReadPages, buckets: Mapping[bytes, Mapping[bytes, bytes]]) -> tuple[PagePatch, ...]:
     """Return the patches that give these small buckets a new content, each on a new page. Raises FormatError."""
     meta = bbolt.read_meta(read)
-    tree, patches, end = bbolt._Tree(meta, "db"), [], meta.high_water
-    for leaf in tree.leaves(read, bbolt._Bucket(meta.root)):
+    tree, patches, end = PageTree(meta, "db"), [], meta.high_water
+    for leaf in tree.leaves(read, Bucket(meta.root)):
         for position, (_flags, name, _value) in enumerate(tree.pairs(leaf)):
             if name in buckets:
-                element, page = 16 + 16 * position, _leaf_page(end, buckets[name])
+                element, page = 16 + 16 * position, leaf_page(end, buckets[name])
                 if len(page) > meta.page_size:
                     raise FormatError(_("a bucket is larger than one page"), source="db")
                 pointer = leaf.offset + element + _LEAF.unpack_from(leaf.data, element)[1] + len(name)
@@ -389,15 +366,6 @@ def extension(size: int) -> PagePatch:
     return PagePatch(size - 1, "00")
 
 
-def _metas(read: ReadPages) -> list[MetaPage]:
-    offsets, found = (0, *bbolt.PAGE_SIZES), []
-    for offset, data in zip(offsets, read([(offset, 80) for offset in offsets]), strict=True):
-        with suppress(FormatError):
-            meta = bbolt.parse_meta(data, source="db", offset=offset)
-            found += [meta] if offset in (0, meta.page_size) else []
-    return found
-
-
 def _page_size(read: ReadPages) -> int:
     """Return the page size of a meta page, or else the one at which most of the first pages carry their own number."""
 
@@ -405,7 +373,7 @@ def _page_size(read: ReadPages) -> int:
         heads = read([(page_id * size, 8) for page_id in range(2, 64)])
         return sum(int.from_bytes(head, "little") == page_id for page_id, head in enumerate(heads, start=2))
 
-    return next((meta.page_size for meta in _metas(read)), None) or max(bbolt.PAGE_SIZES, key=matches)
+    return next((meta.page_size for meta in valid_metas(read)), None) or max(bbolt.PAGE_SIZES, key=matches)
 
 
 def _meta_patches(meta: MetaPage) -> tuple[PagePatch, ...]:

@@ -12,8 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from fleetrecover.errors import FormatError, InputError
-from fleetrecover.etcd import bbolt, salvage, snapshot, stores, wal
-from fleetrecover.etcd import snap as snap_format
+from fleetrecover.etcd import bbolt, salvage, snap as snap_format, snapshot, stores, wal
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.frames import CRC
 from fleetrecover.etcd.log import Broken, Log

@@ -11,6 +11,8 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from enum import IntEnum
 
+from fleetrecover.etcd._log_text import shortened
+
 NEXT_LOG = "--- next log ---"
 STACK_LINES = 1000
 """The number of extra lines fetched, so that the line before a stack trace is included."""
@@ -108,19 +110,7 @@ def plain_line(line: str) -> str:
     'discovery failed: no such host'
     """
     parts = [part.replace('\\"', '"') for part in _JSON_FIELD.findall(line)]
-    return _shortened((": ".join(parts) or line).strip(), 600)
-
-
-def _shortened(text: str, most: int) -> str:
-    """Cut the middle out of a long text. Go wraps errors, so the cause comes last.
-
-    >>> _shortened("error validating peerURLs {ClusterID:1 Members:[…]}: member count is unequal", 53)
-    'error validating peerURLs … member count is unequal'
-    """
-    if len(text) <= most:
-        return text
-    half = (most - 3) // 2
-    return f"{text[:half].rstrip()} … {text[-half:].lstrip(' :')}"
+    return shortened((": ".join(parts) or line).strip(), 600)
 
 
 def refuses_newer_data(error: str) -> bool:
@@ -138,7 +128,7 @@ def fatal_error(log: str, *, restarted: bool = False) -> str:
     errors = []
     for record in _fatal_records(log, restarted=restarted):
         error = FATAL.split(plain_line(record.text))[-1].strip()
-        errors.append(_shortened(re.sub(r'^"(.*)"$', r"\1", error), 300))
+        errors.append(shortened(re.sub(r'^"(.*)"$', r"\1", error), 300))
     return "; ".join(errors)
 
 

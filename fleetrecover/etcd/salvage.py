@@ -14,8 +14,7 @@ from functools import partial
 from itertools import chain, islice, tee
 
 from fleetrecover.errors import FormatError
-from fleetrecover.etcd import bbolt, commits, integrity, wal
-from fleetrecover.etcd import snap as snap_format
+from fleetrecover.etcd import bbolt, commits, integrity, snap as snap_format, wal
 from fleetrecover.etcd.bbolt import DbFacts, ReadPages
 from fleetrecover.etcd.bump import COMPACTION_KEYS
 from fleetrecover.etcd.crc import crc32c

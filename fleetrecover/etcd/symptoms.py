@@ -8,7 +8,8 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
-from fleetrecover.etcd.output import LogLevel, LogRecord, _shortened, plain_line, read_logs
+from fleetrecover.etcd._log_text import shortened
+from fleetrecover.etcd.output import LogLevel, LogRecord, plain_line, read_logs
 
 WINDOW = 300.0
 """The seconds that count as recent."""
@@ -115,7 +116,7 @@ def _was_removed(records: Sequence[LogRecord]) -> bool:
     return False
 
 
-def _ends_before(log: str, started: float, now: float, utc_offset: int) -> bool:
+def ends_before(log: str, started: float, now: float, utc_offset: int) -> bool:
     """Return whether a log has no line since etcd was `started`, so that it cannot be that of the running process."""
     ages = [age for dated in _with_ages(log, now, utc_offset) for age, record in dated if record.text != RUN_ENDED]
     return now - started > _FIRST_LINE and all(age > now - started + _FIRST_LINE for age in ages)
@@ -192,7 +193,7 @@ def _last_warnings(records: Sequence[LogRecord]) -> tuple[str, ...]:
         if _PORT_CHECK.search(record.text):
             continue
         if record.level in (LogLevel.WARNING, LogLevel.ERROR) and len(found) < _MOST_WARNINGS:
-            text = _shortened(re.sub(r' ?"(.*"|.*)', "", re.split(r"\b[WE] \| ", plain_line(record.text))[-1]), 160)
+            text = shortened(re.sub(r' ?"(.*"|.*)', "", re.split(r"\b[WE] \| ", plain_line(record.text))[-1]), 160)
             found.setdefault(re.sub(r"[0-9a-f]*\d[0-9a-f.]*", "", text), text)
     return tuple(reversed(found.values()))
 

@@ -27,8 +27,7 @@ from dataclasses import dataclass, field
 from itertools import islice, pairwise
 
 from fleetrecover.errors import FormatError
-from fleetrecover.etcd import protobuf
-from fleetrecover.etcd import snap as snap_format
+from fleetrecover.etcd import protobuf, snap as snap_format
 from fleetrecover.etcd.clock import LEASES, last_certain_time
 from fleetrecover.etcd.crc import crc32c, rolling
 from fleetrecover.etcd.entries import (

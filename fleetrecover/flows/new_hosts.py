@@ -30,7 +30,6 @@ from fleetrecover.planning.new_hosts import Made, OldMember, data_places, from_r
 from fleetrecover.remote import look_at
 from fleetrecover.runtime import (
     RkeEtcd,
-    _passwords,
     kind_of,
     named_by_unit,
     rke_container,
@@ -38,6 +37,7 @@ from fleetrecover.runtime import (
     with_flags,
     with_image,
 )
+from fleetrecover.runtime._definitions import passwords_of_definition
 from fleetrecover.snapshots import definitions
 from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.survey._rke_state import with_stored_certificates
@@ -76,7 +76,7 @@ class DefinitionFinder:
             settings = replace(self.source, image=self.image or self.source.image)
             self._check_rke(settings, targets)
             return from_rke_settings(survey, seats, targets, settings, self._system)
-        remember(*(password for each in self.source for password in _passwords(each.definition)))
+        remember(*(password for each in self.source for password in passwords_of_definition(each.definition)))
         templates = [
             replace(each, definition=with_image(each.definition, self.image)) if self.image else each
             for each in self.source

@@ -28,8 +28,7 @@ from fleetrecover.language import _, formatted
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning.conclusion import Conclusion, combine
 from fleetrecover.planning.plan import Plan, RevisionAction
-from fleetrecover.records.redact import Redactor, changed
-from fleetrecover.records.redact import redacted as redact
+from fleetrecover.records.redact import Redactor, changed, redacted as redact
 from fleetrecover.runtime import Runtime, runtime_of
 from fleetrecover.snapshots.advice import advised_by, youngest
 from fleetrecover.snapshots.catalogue import Catalogue

@@ -10,8 +10,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from fleetrecover import __version__
-from fleetrecover import steps as s
+from fleetrecover import __version__, steps as s
 from fleetrecover.apply.actions import read_bundle
 from fleetrecover.apply.distributions import provided_tools
 from fleetrecover.apply.events import Events

@@ -7,8 +7,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 
-from fleetrecover import limits
-from fleetrecover import steps as s
+from fleetrecover import limits, steps as s
 from fleetrecover.apply._dead_hosts import DeadMemberResponds
 from fleetrecover.apply.driver import REFUSALS, Driver, stopped
 from fleetrecover.apply.handlers import RESTORE
@@ -18,8 +17,7 @@ from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.run_ids import run_paths
-from fleetrecover.commands import probes
-from fleetrecover.commands import snapshots as commands
+from fleetrecover.commands import probes, snapshots as commands
 from fleetrecover.commands.restore import restore_state
 from fleetrecover.diagnosis.advice import is_rke
 from fleetrecover.diagnosis.diagnose import diagnose

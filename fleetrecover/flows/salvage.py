@@ -27,8 +27,7 @@ from fleetrecover.cluster.options import AUTO, RecoverOptions
 from fleetrecover.cluster.replica import DbFault, Replica, uninstalled_snapshot
 from fleetrecover.cluster.run_data import adopted
 from fleetrecover.cluster.runs import find_open_run
-from fleetrecover.commands import probes, seed, snapshots
-from fleetrecover.commands import salvage as commands
+from fleetrecover.commands import probes, salvage as commands, seed, snapshots
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.damage import can_compare_contents, with_contents_compared
 from fleetrecover.errors import CommandFailed, FleetRecoverError, FormatError, InputError, Refused, RemoteError

@@ -16,7 +16,7 @@ from fleetrecover.apply.handlers import RECOVER
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.suggestions import Rerun, recover_from
-from fleetrecover.errors import FleetRecoverError, InputError, Refused, StoppedPartWay, UsageError
+from fleetrecover.errors import FleetRecoverError, Refused, StoppedPartWay, UsageError
 from fleetrecover.facts import RESEED, Survey
 from fleetrecover.flows._locks import with_leased_keys
 from fleetrecover.flows.observe import RecoverEnvironment, look, look_after_stop
@@ -27,15 +27,12 @@ from fleetrecover.planning.ending import LastLook
 from fleetrecover.planning.fingerprint import fingerprint
 from fleetrecover.planning.plan import Plan
 from fleetrecover.records.documents import diagnosis_document, plan_document
-from fleetrecover.records.journal import read_events, state_directory
 from fleetrecover.records.results import StepResult
 
 TASKS = ("fence", "keep-data", "reset", "start", "member-add", "join", "promote")
 """The tasks, in runbook order. Each step class lists the tasks that run it."""
 _LOOP = ("member-add", "join", "start", "promote")
 """The tasks that are repeated for each member."""
-_REPLACING = (s.Fence, s.KeepData, s.RemoveMember, s.AddMember)
-"""The steps that stop or replace a member. A new one needs a new confirmation."""
 
 
 def do_next(
@@ -144,27 +141,6 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
 
     def last_look(self, env: Environment) -> LastLook:
         return look_after_stop(self.means, self.wish)
-
-
-def _is_confirmed(plan: Plan) -> bool:
-    """Return whether this workstation's journal shows that the run was confirmed, and the plan has only got shorter since."""
-    path = state_directory() / plan.cluster / f"{plan.run}.jsonl"
-    if not plan.resumed or not path.exists():
-        return False
-    try:
-        last = [event for event in read_events(path) if event.get("event") == "begin"][-1]
-        agreed = last["plan"]
-        steps = {(step["step"], step["node"]) for stage in agreed["stages"] for step in stage["steps"]}
-        revision = (agreed["revision"] or {}).get("action")
-    except (InputError, LookupError, TypeError):  # a damaged journal, or that of an undo, confirms nothing
-        return False
-    replacing = {(type(step).__name__, step.node) for step in plan.steps if isinstance(step, _REPLACING)}
-    return (
-        last.get("survivor") == plan.survivor
-        and plan.left_out.keys() == agreed["left_out"].keys()
-        and (plan.revision is None or plan.revision.action == revision)  # it changes with the proof
-        and replacing <= steps
-    )
 
 
 def _is_not_needed(survey: Survey, plan: Plan, task: str, host: str | None) -> bool:

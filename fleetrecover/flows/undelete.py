@@ -27,6 +27,7 @@ from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import CheckFailed, Refused
 from fleetrecover.facts import Survey
 from fleetrecover.flows._earlier_snapshots import advice_for_objects, advising_snapshots, open_snapshot
+from fleetrecover.flows._late_changes import with_late_changes
 from fleetrecover.flows._lost_writes import open_backup
 from fleetrecover.flows._undelete_advice import with_note_on_created, with_replace_commands
 from fleetrecover.flows.history import HistoryReader, OpenHistory, history_reader
@@ -40,14 +41,7 @@ from fleetrecover.flows.session import (
     new_run,
     unless_held,
 )
-from fleetrecover.flows.undelete_selection import (
-    Selection,
-    UndeleteOptions,
-    _with_late_changes,
-    select,
-    with_keys_left,
-    with_rest_of_rows,
-)
+from fleetrecover.flows.undelete_selection import Selection, UndeleteOptions, select, with_keys_left, with_rest_of_rows
 from fleetrecover.language import _, counted, formatted, joined
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning.undelete import UndeletePlan, key_name, plan_undelete, refuse_terminating
@@ -219,7 +213,7 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
             command=self.options.command(revision),
             snapshot=self.options.snapshot,
         )
-        plan = _with_late_changes(plan, self.history, self.options)
+        plan = with_late_changes(plan, self.history, self.options)
         plan = with_rest_of_rows(plan, self.history, self.options, self.selection, member)
         plan = with_replace_commands(with_note_on_created(plan, self.options), self.history, self.options)
         plan = with_keys_left(plan, self.history)

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
-from fleetrecover.cluster import helm, objects
-from fleetrecover.cluster._changes import changed_before_deletion
-from fleetrecover.cluster.deletions import _SLOW_TICK, Deletion
+from fleetrecover.cluster import objects
+from fleetrecover.cluster._routine import SLOW_TICK, is_heartbeat
+from fleetrecover.cluster.deletions import Deletion
 from fleetrecover.cluster.dependencies import last_version
 from fleetrecover.cluster.object_lookup import find_object, versions_of
 from fleetrecover.cluster.objects import NAMESPACES, ObjectName, name_of
@@ -16,17 +16,10 @@ from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.flows.history import OpenHistory
-from fleetrecover.language import _, joined
+from fleetrecover.language import _
 from fleetrecover.planning._lost_writes import LostWrites, lost_cautions
 from fleetrecover.planning.history_listing import to_include
-from fleetrecover.planning.undelete import (
-    UndeletePlan,
-    Wanted,
-    _is_heartbeat,
-    key_name,
-    last_deletion,
-    refuse_terminating,
-)
+from fleetrecover.planning.undelete import UndeletePlan, Wanted, last_deletion, refuse_terminating
 from fleetrecover.planning.undelete_rules import Obstacle, RunningCluster
 from fleetrecover.util.moments import Moment
 
@@ -197,26 +190,6 @@ def _still_lost(history: KeyHistory, keys: list[bytes], revision: int, cluster: 
                 yield versions[key]
 
 
-def _with_late_changes(plan: UndeletePlan, history: OpenHistory, options: UndeleteOptions) -> UndeletePlan:
-    """Add a caution for the wanted versions that were set shortly before their deletion, and so may be the wrong ones."""
-    versions = (*plan.writes, *plan.back, *plan.equal, *(each.earlier for each in plan.conflicts))
-    cautions = []
-    for revision, changes in changed_before_deletion(history.keys, history.clock, versions).items():
-        wanted, *more = (Wanted(object=name_of(each.key)) for each in changes)
-        earlier = UndeleteOptions(wanted, Moment(revision), options.snapshot, more=tuple(more), replace=True)
-        caution = _(
-            "changed shortly before the deletion: {names}. If that was part of the accident, `{undelete}` puts back the "
-            "content of {moment}",
-            names=joined(", ", [key_name(each.key) for each in changes]),
-            undelete=earlier.command(revision),
-            moment=history.dated(revision),
-        )
-        if any(helm._is_managed(history.keys.value_at(each.key, each.last)) for each in changes):
-            caution += _(". If a Helm upgrade made that change, roll it back with Helm instead")
-        cautions.append(caution)
-    return replace(plan, cautions=(*plan.cautions, *cautions))
-
-
 def revision_in_snapshot(snapshot: OpenHistory, moment: Moment | None) -> int | None:
     """Return a snapshot's last revision that is not after a moment; None if it has only later ones."""
     keys = snapshot.keys
@@ -227,7 +200,7 @@ def revision_in_snapshot(snapshot: OpenHistory, moment: Moment | None) -> int | 
         ended = snapshot.clock.time_of(keys.last)
         if ended is None:
             return None
-        revision = keys.last if moment.time.timestamp() > ended + _SLOW_TICK else snapshot.since(moment)
+        revision = keys.last if moment.time.timestamp() > ended + SLOW_TICK else snapshot.since(moment)
     return min(revision, keys.last) if revision >= keys.first else None
 
 
@@ -240,7 +213,7 @@ def has_lost_keys(
         if typed.namespace and objects.is_terminating(snapshot.value_at(NAMESPACES + typed.namespace.encode(), at)):
             return False
         for write in snapshot.under(typed.prefix or b"", at):
-            if write.lease or _is_heartbeat(write.key) or not _may_mean(typed, write.key):
+            if write.lease or is_heartbeat(write.key) or not _may_mean(typed, write.key):
                 continue
             value = snapshot.value(write)
             if not objects.is_terminating(value) and (typed.object or not objects.is_derived(write.key, value)):

@@ -95,7 +95,7 @@ def members_on_host(node: NodeFacts) -> list[Container]:
     return list({each.data_path or each.id: each for each in members}.values())  # a leftover may have the same data
 
 
-def _configured_peers(node: NodeFacts) -> set[str]:
+def configured_peers(node: NodeFacts) -> set[str]:
     """Return the addresses of the other members in the node's `--initial-cluster`, which may be out of date."""
     configs = [container.config for container in node.containers if container.config is not None]
     members = [member for config in configs for member in config.initial_cluster.items()]

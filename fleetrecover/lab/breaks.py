@@ -10,8 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from fleetrecover.errors import InputError
-from fleetrecover.lab import damage
-from fleetrecover.lab import host as hosts
+from fleetrecover.lab import damage, host as hosts
 from fleetrecover.lab.layout import DOCKER, PODS, UNITS
 from fleetrecover.lab.system import wait_until
 from fleetrecover.language import _

@@ -17,6 +17,7 @@ from fleetrecover.cluster.run_data import adopted, read_from_backup
 from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import FleetRecoverError, RemoteError, Unreachable, without_host
+from fleetrecover.etcd._log_text import FORGOTTEN
 from fleetrecover.facts import RESEED, NodeFacts, Survey
 from fleetrecover.language import _
 from fleetrecover.planning.context import PlanContext
@@ -24,7 +25,7 @@ from fleetrecover.planning.fencing import fence, resume_rolling_snapshots
 from fleetrecover.planning.instances import temporary_instance
 from fleetrecover.planning.left_out import back_up_left_out
 from fleetrecover.planning.plan import Plan
-from fleetrecover.planning.repair import _FORGOTTEN, has_forgotten_entries, remove_dead
+from fleetrecover.planning.repair import has_forgotten_entries, remove_dead
 from fleetrecover.planning.run_record import base_manifest
 from fleetrecover.planning.units import units_of_plan
 from fleetrecover.steps import (
@@ -86,7 +87,7 @@ def failed_hosts(
 def forgetful_hosts(now: Survey, failed: Failures) -> frozenset[str]:
     """Return the hosts whose etcd has panicked for lack of entries. A survey misses that while it is being restarted."""
     return frozenset(
-        name for name, error in failed.items() if _FORGOTTEN in error.message or has_forgotten_entries(now.node(name))
+        name for name, error in failed.items() if FORGOTTEN in error.message or has_forgotten_entries(now.node(name))
     )
 
 

@@ -9,8 +9,9 @@ from functools import cached_property
 from fleetrecover.cluster import _content, helm, objects
 from fleetrecover.cluster._definitions import changed_under_transition_rules, has_transition_rules
 from fleetrecover.cluster._encoding import MALFORMED, metadata_document
+from fleetrecover.cluster._erased import was_erased
 from fleetrecover.cluster._kept import keep_live
-from fleetrecover.cluster.dependencies import _was_erased, surviving_volume
+from fleetrecover.cluster.dependencies import surviving_volume
 from fleetrecover.cluster.losses import REGISTRY
 from fleetrecover.cluster.objects import CLAIMS, CONFIG_MAPS, DEFINITIONS, SECRETS, VOLUMES, ObjectName, name_of
 from fleetrecover.commands.history import batches
@@ -233,7 +234,7 @@ class Protections:
         if not old:
             return _BY_HAND
         volume = VOLUMES + old.encode()
-        if _was_erased(self.history, volume, _uid(then)):
+        if was_erased(self.history, volume, _uid(then)):
             return _("Its old volume {volume} was erased, so keep the new claim.", volume=old)
         if not after.existing([volume]) and not surviving_volume(self.history, volume):
             return _("Its old volume {volume} is gone.", volume=old)

@@ -10,7 +10,7 @@ from fleetrecover.facts import Definition, NodeFacts
 from fleetrecover.language import _
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.ownership import SUBORDINATE, data_owner
-from fleetrecover.runtime import _names_a_user
+from fleetrecover.runtime._definitions import names_a_user
 
 _AFTER_THE_FENCE = (s.KeepData, s.KeepElsewhere, s.Quarantine, s.BootSeed, s.BumpSeed, s.AdoptRestored, s.AddMember)
 _STARTS = (s.StartOriginal, s.StartRebuilt, s.StartNew, s.Join, s.AwaitQuorum)
@@ -56,7 +56,7 @@ def _key_owner(definition: Definition | None, node: NodeFacts, others: Sequence[
     owner = data_owner(definition, node, others)
     uid = owner.partition(":")[0]
     is_remapped_root = uid.isdecimal() and int(uid) >= SUBORDINATE and owner == data_owner(definition, node, ())
-    return owner if is_remapped_root or (definition is not None and _names_a_user(definition)) else ""
+    return owner if is_remapped_root or (definition is not None and names_a_user(definition)) else ""
 
 
 def _comes_later(part: s.Stage) -> bool:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.lineage import ahead_of_serving
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.runs import can_undo, kind_of, run_of, runs_of
+from fleetrecover.cluster.runs import can_undo, kind_of, runs_of
 from fleetrecover.diagnosis.data_advice import way_back
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Survey
@@ -28,11 +28,6 @@ class AcceptedLoss:
     def argument(self) -> str:
         """The value as it is typed."""
         return ",".join([str(self.most)] * bool(self.most) + ["unknown"] * self.unknown)
-
-
-def _in_cleaning_order(survey: Survey, runs: Sequence[str]) -> list[str]:
-    """Put the repairs first: their backups are compared through the records of other runs, and no run needs theirs."""
-    return sorted(runs, key=lambda run: run_of(survey, run).kind != Remedy.REPAIR)
 
 
 def check_all_kept(survey: Survey, runs: Sequence[str], accepted: AcceptedLoss) -> None:

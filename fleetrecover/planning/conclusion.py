@@ -17,10 +17,10 @@ from fleetrecover.diagnosis.advice import is_rke, rke_advice
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, ranked, type_of
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.diagnosis.rules._absent_disks import DISK_GIVEN_UP
 from fleetrecover.diagnosis.rules.elections import EXITS
 from fleetrecover.diagnosis.rules.reachability import HOST_NOT_MEMBER
 from fleetrecover.diagnosis.rules.runs import RUN_OPEN
-from fleetrecover.diagnosis.rules.unknown import _DISK_GIVEN_UP
 from fleetrecover.diagnosis.suggestions import for_hosts, suggests_recover
 from fleetrecover.diagnosis.verification import CheckResult, Verification, judge, own_writes, whole_fleet
 from fleetrecover.errors import Refused
@@ -145,7 +145,7 @@ def what_next(
     if diagnosis.verdict is Verdict.HEALTHY:
         return _("Nothing to do.")
     if waits := awaited(diagnosis):
-        if any(each.code == _DISK_GIVEN_UP.code for each in waits):  # these end a run
+        if any(each.code == DISK_GIVEN_UP.code for each in waits):  # these end a run
             return numbered(_("Left to do:"), [each.advice for each in waits])
         return _("The cluster is available, but needs your action: {advice}.", advice=_advice_once(waits))
     if missing:

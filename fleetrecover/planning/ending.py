@@ -19,10 +19,10 @@ from fleetrecover.cluster.runs import can_undo
 from fleetrecover.diagnosis._installers import REINSTALLED, etcd_only_advice, kubeadm_steps, rke_steps
 from fleetrecover.diagnosis.advice import engine_advice, is_rke, rke_advice
 from fleetrecover.diagnosis.finding import Finding
+from fleetrecover.diagnosis.rules._absent_disks import given_up_disk_findings
 from fleetrecover.diagnosis.rules.hosts import obstacle
 from fleetrecover.diagnosis.rules.reachability import Again
 from fleetrecover.diagnosis.rules.symptoms import INCURABLE, WRONG_OWNER
-from fleetrecover.diagnosis.rules.unknown import _given_up_disk_findings
 from fleetrecover.diagnosis.suggestions import RECOVER, Rerun, suggest, with_dead
 from fleetrecover.diagnosis.verification import CheckResult
 from fleetrecover.errors import (
@@ -204,7 +204,7 @@ def remaining_work(
     hosts = [node.name for node in last.nodes]
     broken = [name for name, error in (failed or {}).items() if not isinstance(error, Unreachable)]
     absent = [name for name in missing if name in hosts and name not in unable and name not in broken]
-    steps = [each.advice for each in _given_up_disk_findings(first)]
+    steps = [each.advice for each in given_up_disk_findings(first)]
     steps += _remove_obstacles(first, last, unable, absent)
     if broken:
         advice = suggest("remove the cause on {hosts}, then run `{recover}`", hosts=", ".join(broken))

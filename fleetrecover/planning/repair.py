@@ -27,6 +27,7 @@ from fleetrecover.diagnosis.rules.damage import has_corrupt_alarm
 from fleetrecover.diagnosis.rules.prerequisites import trust_findings
 from fleetrecover.diagnosis.rules.reachability import may_hold_member
 from fleetrecover.errors import Refused
+from fleetrecover.etcd._log_text import FORGOTTEN
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import (
     AWAITS_QUORUM,
@@ -64,8 +65,6 @@ from fleetrecover.steps import (
 )
 from fleetrecover.steps._hung import RestartHung
 
-_FORGOTTEN = "is out of range [lastIndex("
-"""Part of etcd's panic when the leader remembers more of its log than it has."""
 _NO_ANSWER = ("deadline exceeded", "timed out")
 """Parts of etcdctl's errors for an endpoint that does not answer."""
 
@@ -375,7 +374,7 @@ def _reason_against_restart(ctx: PlanContext, node: NodeFacts, member: ClusterMe
 
 def has_forgotten_entries(node: NodeFacts) -> bool:
     """Return whether etcd has panicked because the leader remembers more of its log than it has. Every start would."""
-    return _FORGOTTEN in node.last_error
+    return FORGOTTEN in node.last_error
 
 
 def _is_joining(ctx: PlanContext, node: NodeFacts) -> bool:

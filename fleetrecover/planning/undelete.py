@@ -2,24 +2,18 @@
 
 from __future__ import annotations
 
-import hashlib
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 
 from fleetrecover import bounds
 from fleetrecover.cluster import _content, helm, objects
+from fleetrecover.cluster._erased import erased_volume
 from fleetrecover.cluster._kept import keep_live
+from fleetrecover.cluster._routine import is_heartbeat
 from fleetrecover.cluster.deletions import deletion_began
-from fleetrecover.cluster.dependencies import (
-    Dependency,
-    _erased_volume,
-    dependencies,
-    last_version,
-    owner_keys,
-    surviving_volume,
-)
-from fleetrecover.cluster.losses import REGISTRY, Effect, Losses, summarize
+from fleetrecover.cluster.dependencies import Dependency, dependencies, last_version, owner_keys, surviving_volume
+from fleetrecover.cluster.losses import Effect, Losses, summarize
 from fleetrecover.cluster.objects import (
     CLAIMS,
     NAMESPACES,
@@ -35,18 +29,15 @@ from fleetrecover.diagnosis.terminating import retain_advice
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.language import _, joined
+from fleetrecover.planning._cautions import definition_cautions
+from fleetrecover.planning._conflicts import Conflict as Conflict, conflict_of, fingerprint as fingerprint
+from fleetrecover.planning._helm_records import split_releases
 from fleetrecover.planning._undelete_conflicts import ClusterAfter, Protections, Rehearsal
-from fleetrecover.planning.undelete_cautions import (
-    _definition_cautions,
-    replacement_cautions,
-    service_cautions,
-    volume_cautions,
-)
+from fleetrecover.planning.undelete_cautions import replacement_cautions, service_cautions, volume_cautions
 from fleetrecover.planning.undelete_order import concerns_controllers, ordered, owner_chain
 from fleetrecover.planning.undelete_rules import (
     Obstacle,
     RunningCluster,
-    _split_releases,
     grants,
     harmful,
     unreadable_resources,
@@ -85,47 +76,6 @@ class Wanted:
         if self.namespace.encode() not in key:  # much faster than parsing it
             return False
         return key == own or own in objects.containers_of(key)
-
-
-@dataclass(frozen=True)
-class Conflict:
-    """A wanted key that holds something else than `earlier` now. `state` is "made-again" or "overwritten".
-
-    `fingerprint` identifies what it holds. `protected` says why `--replace` leaves it alone, and `steps` what to do instead.
-    `parts` names what differs.
-    """
-
-    earlier: KeyWrite
-    state: str
-    fingerprint: bytes = field(default=b"", repr=False)
-    protected: str = ""
-    steps: tuple[str, ...] = ()
-    parts: tuple[str, ...] = field(default=(), kw_only=True)
-
-    @property
-    def is_encrypted(self) -> bool:
-        """Whether either version of this object cannot be read, so that the earlier one can only be written whole."""
-        return self.parts == (_content.OPAQUE,) and name_of(self.earlier.key) is not None
-
-
-def fingerprint(key: bytes, value: bytes) -> bytes:
-    """Identify an object and its content. An update of its status is no change."""
-    meta = objects.metadata_or_empty(value)
-    content = sorted(_content.parts(objects.kind_of(key), value).items())
-    return f"{meta.uid} {meta.terminating} ".encode() + hashlib.sha256(repr(content).encode()).digest()
-
-
-def _conflict(history: KeyHistory, write: KeyWrite, then: bytes, now: bytes) -> Conflict | None:
-    """Return how the live object differs from the wanted value `then`; None if it has that content."""
-    key = write.key
-    state = objects.difference(key, then, now)
-    if not state:
-        return None
-    # An encrypted value does not show its uid, but the history shows when its key was created.
-    latest = history.get(key)
-    if name_of(key) and objects.metadata(then) is None and latest is not None and latest.created != write.created:
-        state = "overwritten" if history.value_at(key, latest.created) == then else "made-again"
-    return Conflict(write, state, fingerprint(key, now), parts=objects._lacking_parts(key, then, now))
 
 
 @dataclass(frozen=True)
@@ -453,7 +403,7 @@ class _Planner:
     def compare(self, key: bytes, now: bytes) -> None:
         write, then = self.wanted[key], self.value(key)
         self.existing += 1
-        if write.lease or _is_heartbeat(key) or objects.is_terminating(then) or helm.is_pending(self.history, write):
+        if write.lease or is_heartbeat(key) or objects.is_terminating(then) or helm.is_pending(self.history, write):
             return
         old, live = objects.metadata_or_empty(then), objects.metadata_or_empty(now)
         if old.uid and live.uid and old.uid != live.uid:
@@ -462,7 +412,7 @@ class _Planner:
             self.kept[key] = kept
         if objects.is_terminating(now) and not objects.is_replaceable(key, then):
             self.left_out[key] = _STILL_TERMINATING
-        elif conflict := _conflict(self.history, write, then, now):
+        elif conflict := conflict_of(self.history, write, then, now):
             reason = self.protections.reason(write, now, is_named=key in self.named and key not in self.added)
             self.conflicts[key] = replace(conflict, protected=reason)
         elif conflict := self.tolerated_conflict(key, now):
@@ -514,7 +464,7 @@ class _Planner:
         for container in objects.containers_of(key):
             if container in self.absent_containers and container not in self.coming:
                 return _gone(container)
-        if key not in self.named and _erased_volume(self.history, write) == key:
+        if key not in self.named and erased_volume(self.history, write) == key:
             claim = self.conflicts.get(objects.claim_key(self.value(key)))
             if claim is not None and claim.state == "made-again":
                 return _ERASED
@@ -564,7 +514,7 @@ class _Planner:
 
     def leave_out_harmful(self) -> None:
         found = harmful(self.history, [self.wanted[key] for key in self.coming], self.cluster)
-        found |= _split_releases(self.history, self.versions(self.coming), self.cluster)
+        found |= split_releases(self.history, self.versions(self.coming), self.cluster)
         found |= unreadable_resources(self.history, self.versions(self.coming), self.cluster)
         for key, obstacle in found.items():
             self.left_out[key] = obstacle
@@ -629,7 +579,7 @@ class _Planner:
         others = [*self.back, *self.equal, *(each.earlier for each in self.conflicts.values())]
         volumes = list(volume_cautions(self.history, created, self.cluster.values, others=others))
         services = service_cautions(self.history, created, self.cluster.keys_under, self.cluster.values)
-        definitions = _definition_cautions(self.history, self.versions(write.key for write in created), self.wanted)
+        definitions = definition_cautions(self.history, self.versions(write.key for write in created), self.wanted)
         replacements = replacement_cautions(replaces, [key for key, each in replaces.items() if each.is_encrypted])
         settled = {write.key for write in (*writes, *self.back, *self.equal)}
         return UndeletePlan(
@@ -686,10 +636,6 @@ class _Planner:
         """Return whether the controllers may act on a write, so that they pause and the final check waits for them."""
         meta = self.coming[key]
         return concerns_controllers(key, meta) or (not meta.uid and bool(self.protections.lost_owner(self.wanted[key])))
-
-
-def _is_heartbeat(key: bytes) -> bool:
-    return key.startswith(REGISTRY.encode()) and name_of(key) is None
 
 
 def _gone(key: bytes) -> Obstacle:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
 from fleetrecover.cluster import objects
-from fleetrecover.cluster.dependencies import _erased_volume
+from fleetrecover.cluster._erased import erased_volume
 from fleetrecover.cluster.objects import CLAIMS, DEFINITIONS, SERVICES, VOLUMES, name_of
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.language import _
+from fleetrecover.planning._cautions import erased_caution
 
 _Values = Callable[[Iterable[bytes]], Mapping[bytes, bytes]]
 
@@ -20,8 +21,8 @@ def volume_cautions(
 
     `others` are the wanted versions that are not created. An erased volume stays erased, whatever has come back since.
     """
-    erased = {_erased_volume(history, write) for write in (*writes, *others)} - {b""}
-    yield from map(_erased_caution, sorted(erased))
+    erased = {erased_volume(history, write) for write in (*writes, *others)} - {b""}
+    yield from map(erased_caution, sorted(erased))
     restored = {each.key: _final_value(history, each) for each in writes if each.key.startswith(VOLUMES)}
     claims = {}
     for write in writes:
@@ -47,31 +48,6 @@ def volume_cautions(
                 "{volume} had the reclaim policy Delete. {claim} comes back, but probably without its data",
                 volume=volume,
                 claim=claim,
-            )
-
-
-def _erased_caution(volume: bytes) -> str:
-    return _(
-        "{volume} was erased when its claim was deleted, because it had the reclaim policy Delete. Its data is gone, also "
-        "if the claim is Bound. Restore the disk from a backup, or delete the claim and the volume and start with new ones",
-        volume=name_of(volume),
-    )
-
-
-def _definition_cautions(
-    history: KeyHistory, versions: Iterable[tuple[KeyWrite, int]], wanted: Container[bytes]
-) -> Iterator[str]:
-    """Yield a warning for each definition among these versions that had resources at its moment which are not wanted."""
-    for write, moment in versions:
-        if not write.key.startswith(DEFINITIONS):
-            continue
-        plural, __, group = write.key.removeprefix(DEFINITIONS).partition(b".")
-        resources = history.under(b"/registry/%s/%s/" % (group, plural), moment)
-        if any(each.key not in wanted and not history.get(each.key) for each in resources):
-            yield _(
-                "{name} comes back without its resources. Repeat the command that left them out, or bring back their "
-                "row of `fleetrecover history`",
-                name=name_of(write.key),
             )
 
 

@@ -3,7 +3,7 @@
 1. No data is erased because of our write: every volume is written with the reclaim policy Retain (`volumes_to_retain`), and
    `--replace` changes no claim's volume (`planning/_undelete_conflicts.py`).
 2. No live object is harmed: a Service does not come back on another's address or node port (`harmful`), old records do not
-   hide a Helm release (`_split_releases`), and a replaced object keeps its uid, and so its dependents (`cluster/_content.py`).
+   hide a Helm release (`split_releases`), and a replaced object keeps its uid, and so its dependents (`cluster/_content.py`).
    No resource comes back in a version that its definition lacks (`unreadable_resources`). If Kubernetes deletes a replaced
    object, its live version is put back (`apply/undelete.py`).
 3. Access is not granted unseen: each role, binding and token is named before the prompt (`grants`). Nothing is added to a
@@ -24,9 +24,9 @@ from fleetrecover.cluster import helm, objects
 from fleetrecover.cluster._definitions import defined_versions, stored_versions, version_of
 from fleetrecover.cluster._kept import keep_live
 from fleetrecover.cluster.objects import ENDPOINTS, SECRETS, SERVICES, VOLUMES, name_of
-from fleetrecover.commands.history import batches
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.language import _
+from fleetrecover.planning._cautions import MAYBE_TOKEN
 
 
 class RunningCluster(Protocol):
@@ -61,7 +61,6 @@ _UNKNOWN_VERSION = Obstacle(
         "manifests"
     ),
 )
-_MAYBE_TOKEN = _("encrypted, so it may be a token")
 _INVALID_TOKEN = Obstacle(
     "token", _("their ServiceAccount was made again, so they are no longer valid and Kubernetes would delete them")
 )
@@ -145,54 +144,6 @@ def _invalid_tokens(history: KeyHistory, writes: Sequence[KeyWrite], cluster: Ru
     return [key for key, (account, uid) in accounts.items() if uids.get(account, "") not in ("", uid)]
 
 
-def _split_releases(
-    history: KeyHistory, versions: Iterable[tuple[KeyWrite, int]], cluster: RunningCluster
-) -> dict[bytes, Obstacle]:
-    """Return the Helm records among these versions, each given with its moment, that do not fit the rest of their release."""
-    releases: dict[bytes, dict[KeyWrite, int]] = {}
-    for write, moment in versions:
-        if release := helm._release_and_number(write.key)[0]:
-            releases.setdefault(release, {})[write] = moment
-    found: dict[bytes, Obstacle] = {}
-    for release, coming in releases.items():
-        if obstacle := _release_obstacle(history, release, coming, cluster):
-            found |= {write.key: obstacle for write in coming}
-    return found
-
-
-def _release_obstacle(
-    history: KeyHistory, release: bytes, coming: Mapping[KeyWrite, int], cluster: RunningCluster
-) -> Obstacle | None:
-    """Helm takes the record with the highest number for the release that runs, and expects only one to be deployed."""
-    then = {}
-    for write in (*history.under(release, max(coming.values())), *coming):
-        if helm._release_and_number(write.key)[0] == release and not helm.is_pending(history, write):
-            then[write.key] = write
-    keys = {write.key for write in coming}
-    staying = {key for key in cluster.keys_under(release) if helm._release_and_number(key)[0] == release} - keys
-    newer, is_same_installation = staying - then.keys(), False
-    for batch in batches((key, then[key].size) for key in staying & then.keys()):
-        for key, now in cluster.values(batch).items():
-            earlier = history.value(then[key])
-            state = objects.difference(key, earlier, now)
-            if state:
-                newer.add(key)
-            if not state or (state == "overwritten" and objects.metadata(now) is not None):
-                is_same_installation = True
-    newest = max(then, key=helm._release_and_number)
-    if newer and (newest in keys or not is_same_installation):
-        reason = _(
-            "their Helm release was installed or upgraded since ({record}), and old records would contradict that one. "
-            "Change the release with Helm",
-            record=name_of(max(newer, key=helm._release_and_number)),
-        )
-        return Obstacle("helm-release", reason)
-    if newest not in keys | staying:
-        reason = _("a Helm release's records come back together, and {record} does not", record=name_of(newest))
-        return Obstacle("helm-release", reason)
-    return None
-
-
 def _taken_addresses(services: Mapping[bytes, bytes], cluster: RunningCluster) -> Iterator[tuple[bytes, Obstacle]]:
     if not services:
         return
@@ -230,7 +181,7 @@ def grants(history: KeyHistory, writes: Sequence[KeyWrite]) -> dict[bytes, str]:
         if objects.grants_access(write.key, value):
             found[write.key] = _describe_grant(write.key, value)
         elif write.key.startswith(SECRETS) and objects.metadata(value) is None and not helm.is_record(write.key):
-            found[write.key] = _MAYBE_TOKEN
+            found[write.key] = MAYBE_TOKEN
     return found
 
 

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar
 from fleetrecover import limits
 from fleetrecover.errors import InputError
 from fleetrecover.remote import sockets
+from fleetrecover.remote._connecting import connect_to
 
 if TYPE_CHECKING:
     from fleetrecover.model import Host
@@ -96,7 +97,7 @@ def _unnamed(target: Target) -> Target:
 
 def _connect(target: Target, attempt: Future[sockets.QuickSocket]) -> None:
     try:
-        attempt.set_result(sockets._connect_to(target))
+        attempt.set_result(connect_to(target))
     except Exception as error:
         attempt.set_exception(error)
 

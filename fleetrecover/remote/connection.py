@@ -29,6 +29,8 @@ from fleetrecover.errors import HostKeyProblem, LoginFailed, RemoteError, SudoFa
 from fleetrecover.language import _
 from fleetrecover.model import Command, Fleet, Host, Result
 from fleetrecover.remote import _handover, failures, sockets
+from fleetrecover.remote._connecting import connect_to
+from fleetrecover.remote._greeting import turned_away
 from fleetrecover.remote.askpass import Askpass, answering
 from fleetrecover.remote.bulk import CONNECTION_LOST, BulkUnavailable, client_argv
 from fleetrecover.remote.carrier import WIRE_LOG, Carrier
@@ -576,7 +578,7 @@ class _Link:
         target = self.target
         if target.proxy_command is None:
             early, self._early = self._early, None
-            return sockets._connect_to(target) if early is None else early.result()
+            return connect_to(target) if early is None else early.result()
         with answering(target, dialogue) as askpass:
             sock = sockets.ProxySocket(target.proxy_command, askpass.environment if askpass else None)
             if askpass is not None:
@@ -628,7 +630,7 @@ class _Link:
             reached(self.target.label, Reach.SERVER, is_certain=is_own)
         elif isinstance(error, ConnectionRefusedError):
             reached(self.target.label, Reach.PORT, is_certain=True)
-        if self._server is not None and (barred := failures._turned_away(self.target, self._server.sock.greeting)):
+        if self._server is not None and (barred := turned_away(self.target, self._server.sock.greeting)):
             return barred
         late = elapsed >= (self.target.login_timeout if has_spoken else self._timeout) - limits.GLANCE
         if late and has_spoken:

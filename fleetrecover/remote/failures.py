@@ -44,7 +44,6 @@ _WITHHELD = _("the password was not tried, because it was refused elsewhere and 
 _EXPIRED = re.compile(
     r"password (has |is )?expired|password change required|required to change your password", re.IGNORECASE
 )
-_NOT_NOW = "Not allowed at this time"
 _QUOTED = 300
 """Characters from the end of a banner. PAM's reason follows any legal notice."""
 
@@ -137,20 +136,6 @@ def slow_login(target: Target) -> Unreachable:
     """Return the error for a server that has answered, and then does not finish the login in time."""
     reason = _("{address} answered, but the login timed out", address=target.address)
     return Unreachable(target.label, reason, hint=after_timeout(target))
-
-
-def _turned_away(target: Target, greeting: str) -> Unreachable | None:
-    """Return the error for an sshd that refuses this address for now, as OpenSSH 9.8 and later do; else None."""
-    if _NOT_NOW not in greeting:
-        return None
-    return Unreachable(
-        target.label,
-        _('{address} turns this address away for now. It says: "{banner}"', address=target.address, banner=_NOT_NOW),
-        hint=_(
-            "sshd does that after failed logins (PerSourcePenalties, by default for up to 10 minutes), and when it has "
-            "too many new connections (MaxStartups). Wait, then run the same command again"
-        ),
-    )
 
 
 def with_banner(error: RemoteError, banner: str) -> RemoteError:

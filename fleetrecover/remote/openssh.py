@@ -32,6 +32,7 @@ from fleetrecover.errors import HostKeyProblem, InputError, LoginFailed, RemoteE
 from fleetrecover.language import _
 from fleetrecover.model import Command, Fleet, Host, Result
 from fleetrecover.remote import failures, openssh_errors
+from fleetrecover.remote._greeting import greeting_of, turned_away
 from fleetrecover.remote.askpass import Askpass, answering
 from fleetrecover.remote.bulk import CONNECTION_LOST, BulkUnavailable, ProcessWire, keepalive_option
 from fleetrecover.remote.carrier import WIRE_LOG, Carrier
@@ -486,7 +487,7 @@ class _Master:
             if process.poll() is not None:
                 self._end()
                 log = _end_of(stderr_file)
-                barred = failures._turned_away(self.target, openssh_errors._greeting_of(log))
+                barred = turned_away(self.target, greeting_of(log))
                 raise barred or self._explain(openssh_errors.without_debug(log), dialogue)
             if dialogue.elapsed > self._timeout + self.target.login_timeout:
                 self._end()

@@ -64,11 +64,6 @@ def banner_of(log: str) -> str:
     return "\n".join(line for line in without_debug(during_login).split("\n") if not line.endswith("\r"))
 
 
-def _greeting_of(log: str) -> str:
-    """Return what a server has sent in place of its version, from ssh's log; empty if it went on to send that."""
-    return "" if "Remote protocol version" in log else "\n".join(re.findall(r"banner line \d+: (.*)", log))
-
-
 def is_host_key(said: str) -> bool:
     """Whether ssh did not take the host key."""
     return _cause(said) == "host key"

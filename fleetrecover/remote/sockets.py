@@ -18,7 +18,7 @@ from fleetrecover._compat import keep_old_names
 from fleetrecover.language import _
 
 if TYPE_CHECKING:
-    from fleetrecover.remote.config.settings import Target
+    pass
 
 _SAID = 2048
 
@@ -75,13 +75,6 @@ def connect(
         else:
             return sock
     raise failure
-
-
-def _connect_to(target: Target) -> QuickSocket:
-    """Connect directly to a server, with its settings. Raises OSError."""
-    return connect(
-        target.address, target.port, target.connect_timeout, family=target.family, source=target.bind_address
-    )
 
 
 class ProxySocket:

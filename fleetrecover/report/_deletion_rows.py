@@ -5,17 +5,9 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
+from fleetrecover.cluster._short_names import short_kind
 from fleetrecover.cluster.deletions import Deletion
-from fleetrecover.cluster.objects import (
-    DEFINITIONS,
-    DERIVED,
-    NAMESPACES,
-    WORKLOADS,
-    _short_kind,
-    kind_of,
-    name_of,
-    namespace_of,
-)
+from fleetrecover.cluster.objects import DEFINITIONS, DERIVED, NAMESPACES, WORKLOADS, kind_of, name_of, namespace_of
 from fleetrecover.language import _, counted, formatted, joined, ngettext
 from fleetrecover.planning.undelete import key_name
 
@@ -38,7 +30,7 @@ def short_name(key: bytes, *, with_namespace: bool = True) -> str:
     name = name_of(key)
     if name is None:
         return key_name(key)
-    return "/".join(filter(None, (_short_kind(name.kind), name.namespace if with_namespace else "", name.name)))
+    return "/".join(filter(None, (short_kind(name.kind), name.namespace if with_namespace else "", name.name)))
 
 
 def wordings(deletion: Deletion, needs: Sequence[int]) -> Iterator[str]:
@@ -56,7 +48,7 @@ def wordings(deletion: Deletion, needs: Sequence[int]) -> Iterator[str]:
     for most in range(_MOST, 0, -1):
         names = [short_name(key, with_namespace=len(counts) > 1) for key in important[:most]]
         yield row(_MOST, _and_more(names, len(keys)) if keys else _("empty"))
-    kinds = Counter(_short_kind(kind_of(key)) or "keys" for key in important)
+    kinds = Counter(short_kind(kind_of(key)) or "keys" for key in important)
     for most in range(_MOST, 0, -1):
         first = list(kinds.items())[:most]
         rest = len(keys) - sum(count for __, count in first)

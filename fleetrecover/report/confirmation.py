@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from rich.console import Console
 
-from fleetrecover.cluster.bumps import _revisions_since
+from fleetrecover.cluster._revisions import revisions_since
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import without_host
@@ -193,7 +193,7 @@ def restore_word(survey: Survey, plan: RestorePlan) -> tuple[tuple[str, str], ..
     known += [(node.db.revision, node.db.consistent_index) for node in survey.nodes if node.db is not None]
     revision, index = max(known, default=(0, 0))
     # In a resumed restore, some nodes may already have the restored data, so their revisions prove nothing.
-    behind = 0 if plan.resumed else _revisions_since(chosen.revision, revision, index - chosen.index)
+    behind = 0 if plan.resumed else revisions_since(chosen.revision, revision, index - chosen.index)
     lost = _("all writes after revision {revision}", revision=chosen.revision)
     return (
         (

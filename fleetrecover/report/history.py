@@ -12,18 +12,17 @@ from rich.console import Console
 
 from fleetrecover.cluster._changes import Overwrite
 from fleetrecover.cluster._content import OPAQUE
+from fleetrecover.cluster._erased import erased_volume
 from fleetrecover.cluster.deletions import Deletion, Scope
-from fleetrecover.cluster.dependencies import _erased_volume
 from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.object_lookup import ObjectVersion
 from fleetrecover.cluster.objects import DERIVED, NAMESPACES, WORKLOADS, kind_of
 from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.diagnosis.terminating import Terminating
 from fleetrecover.language import _, counted, formatted, joined
+from fleetrecover.planning._cautions import MAYBE_TOKEN, erased_caution
 from fleetrecover.planning.history_listing import Listing, list_deletions
 from fleetrecover.planning.undelete import Conflict, UndeletePlan, key_name
-from fleetrecover.planning.undelete_cautions import _erased_caution
-from fleetrecover.planning.undelete_rules import _MAYBE_TOKEN
 from fleetrecover.records.documents import SCHEMA, losses_document
 from fleetrecover.report._deletion_rows import short_name, wordings
 from fleetrecover.report.losses import object_rows
@@ -246,8 +245,8 @@ def print_versions(
 
 
 def _erased_cautions(history: OpenHistory, key: bytes) -> list[str]:
-    volumes = {_erased_volume(history.keys, write) for write in history.keys.versions(key)} - {b""}
-    return [_erased_caution(volume) for volume in sorted(volumes)]
+    volumes = {erased_volume(history.keys, write) for write in history.keys.versions(key)} - {b""}
+    return [erased_caution(volume) for volume in sorted(volumes)]
 
 
 def _row(history: OpenHistory, revision: int, text: str) -> str:
@@ -433,9 +432,9 @@ def print_undelete_plan(out: Console, cluster: str, report: UndeleteReport, *, w
 
 def _print_grants(out: Console, grants: Mapping[bytes, str]) -> None:
     """Name each one, however many there are. Encrypted Secrets come last and together, so that they hide no binding."""
-    encrypted = [key_name(key) for key, detail in grants.items() if detail is _MAYBE_TOKEN]
+    encrypted = [key_name(key) for key, detail in grants.items() if detail is MAYBE_TOKEN]
     for key, detail in grants.items():
-        if detail is not _MAYBE_TOKEN:
+        if detail is not MAYBE_TOKEN:
             print_labelled(out, _("Access"), [formatted("{} ({})", key_name(key), detail) if detail else key_name(key)])
     if encrypted:
         print_labelled(out, _("Access"), [_("encrypted, so they may be tokens: {names}", names=", ".join(encrypted))])

@@ -20,8 +20,7 @@ from rich.cells import cell_len, set_cell_size
 
 from fleetrecover import limits
 from fleetrecover._compat import keep_old_names
-from fleetrecover.language import _, counted, formatted
-from fleetrecover.language import told as heard
+from fleetrecover.language import _, counted, formatted, told as heard
 from fleetrecover.report.progress import place_of
 from fleetrecover.report.waits import ANSWERED, Picture, Wait, Waits, seconds_left
 from fleetrecover.steps import Stage

@@ -16,8 +16,7 @@ from fleetrecover.report.confirmation import restore_word
 from fleetrecover.report.console import print_follow_up, print_lines, print_stages, print_times, print_verification
 from fleetrecover.report.fit import Cut, fitting
 from fleetrecover.report.losses import print_all
-from fleetrecover.report.tables import Column, print_table, prose
-from fleetrecover.report.tables import Row as TableRow
+from fleetrecover.report.tables import Column, Row as TableRow, print_table, prose
 from fleetrecover.report.terminal import escaped
 from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow, SnapshotState
 from fleetrecover.snapshots.prune import PERIOD, points_in_time

@@ -2,11 +2,10 @@
 
 from fleetrecover._compat import keep_old_names
 from fleetrecover.commands.supervisors import starters
-from fleetrecover.docker.argv import _passwords_in
 from fleetrecover.docker.rke import RkeEtcd, rke_container
 from fleetrecover.runtime.base import LOOPBACK, Defined, InstanceState, Listed, MemberIdentity, Runtime
 from fleetrecover.runtime.one_cluster import across_hosts
-from fleetrecover.runtime.portable import _names_a_user, _passwords, with_flags, with_image, without_secrets
+from fleetrecover.runtime.portable import with_flags, with_image, without_secrets
 from fleetrecover.runtime.rancher_container import STANDS_IN_FOR, has_etcd_program, is_rancher
 from fleetrecover.runtime.registry import (
     ENGINE_UNITS,
@@ -44,9 +43,6 @@ __all__ = [
     "MemberIdentity",
     "RkeEtcd",
     "Runtime",
-    "_names_a_user",
-    "_passwords",
-    "_passwords_in",
     "across_hosts",
     "hand_of",
     "has_etcd_program",

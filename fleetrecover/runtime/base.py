@@ -15,8 +15,7 @@ from fleetrecover._compat import keep_old_names
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.restore import Dependent, RestoreTool
-from fleetrecover.commands.restore import RestoredIdentity as RestoredAs
+from fleetrecover.commands.restore import Dependent, RestoredIdentity as RestoredAs, RestoreTool
 from fleetrecover.commands.schedule import Schedule, SchedulePaths
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import Container, Definition, Role

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
-from fleetrecover.docker.argv import _passwords_of, masked
+from fleetrecover.docker.argv import masked
 from fleetrecover.docker.etcd_config import change
 from fleetrecover.docker.parts import Pairs
 from fleetrecover.docker.spec import ContainerSpec
@@ -28,19 +28,6 @@ def without_secrets(definition: Definition) -> tuple[Definition, tuple[str, ...]
         unit = replace(with_words(definition, spec), settings="", run="", role="")
         return unit, (*omitted, *([_("the unit file")] if definition.settings else []))
     return _container_without_secrets(definition)
-
-
-def _passwords(definition: Definition) -> set[str]:
-    """Return the passwords that a definition is known to have."""
-    return _passwords_of(as_container(definition) if isinstance(definition, UnitSpec) else definition)
-
-
-def _names_a_user(definition: Definition) -> bool:
-    """Return whether a definition, or its image, runs etcd as another user than root."""
-    user = definition.user
-    if not user and isinstance(definition, ContainerSpec) and definition.from_image is not None:
-        user = definition.from_image.user
-    return user.partition(":")[0] not in ("", "0", "root")
 
 
 def _container_without_secrets(spec: ContainerSpec) -> tuple[ContainerSpec, tuple[str, ...]]:

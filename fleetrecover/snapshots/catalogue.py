@@ -11,7 +11,7 @@ from enum import StrEnum
 
 from fleetrecover._compat import keep_old_names
 from fleetrecover.checks.snapshots import NO_SNAPSHOT
-from fleetrecover.cluster.bumps import _revisions_since
+from fleetrecover.cluster._revisions import revisions_since
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import Rerun, suggest
 from fleetrecover.errors import InputError, Refused
@@ -228,7 +228,7 @@ def loss(row: SnapshotRow, best: LatestData | None) -> RestoreLoss | None:
     minutes = None if best.written is None else round((best.written - row.time).total_seconds() / 60, 1)
     if revision is None or revisions is None:
         return RestoreLoss(None, minutes)
-    return RestoreLoss(_revisions_since(revision, revision + revisions, best.index - row.first.index), minutes)
+    return RestoreLoss(revisions_since(revision, revision + revisions, best.index - row.first.index), minutes)
 
 
 def select(catalogue: Catalogue, wanted: str) -> SnapshotRow:

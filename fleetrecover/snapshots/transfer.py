@@ -16,6 +16,7 @@ from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.base import MAY_RUN_STILL, Action
 from fleetrecover.errors import CommandFailed, FormatError, OutcomeUnknown, Refused
 from fleetrecover.etcd import bbolt, integrity, snapshot
+from fleetrecover.etcd._writes import count_existing_keys
 from fleetrecover.etcd.membership import Member
 from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Host, Result, Transport
@@ -104,7 +105,7 @@ def look_inside(path: Path, name: str, plain: Path, *, count_keys: bool = True) 
         body = size - snapshot.TRAILER if checksum.present else size
         try:
             db = bbolt.read_facts(snapshot.reader(database), source=name, size=body, attempts=1)
-            keys = bbolt._count_existing_keys(snapshot.reader(database), name) if count_keys else None
+            keys = count_existing_keys(snapshot.reader(database), name) if count_keys else None
         except FormatError as error:
             if checksum.present and not checksum.sound:
                 raise FormatError(_("its checksum is wrong, and {reason}", reason=error.reason), source=name) from error

@@ -13,18 +13,20 @@ from dataclasses import dataclass, field, replace
 from typing import IO
 
 from fleetrecover import bounds
+from fleetrecover.cluster._certificate_checks import is_usable, names_host
 from fleetrecover.cluster.obstacles import misnamed_certificate
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.errors import FleetRecoverError, FormatError
 from fleetrecover.etcd import bbolt, protobuf, snapshot
+from fleetrecover.etcd._writes import write_of
 from fleetrecover.facts import Container, NodeFacts, Survey
 from fleetrecover.inventory.rke_state import etcd_certificates, etcd_settings
 from fleetrecover.language import _, joined
 from fleetrecover.model import Host, Transport
 from fleetrecover.runtime import RkeEtcd
 from fleetrecover.survey.live import RunningMember
-from fleetrecover.survey.prerequisites import Bundle, _is_usable, _names_host, with_instances
+from fleetrecover.survey.prerequisites import Bundle, with_instances
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.util.parsing import load_json
 from fleetrecover.util.signals import scratch
@@ -160,9 +162,9 @@ def _why_unfit(survey: Survey, node: NodeFacts, source: str) -> str:
     for found in node.certificates:
         if found.expired or found.ca_ended:
             reason = _("is not valid now")
-        elif not _is_usable(found) or (in_use and in_use.isdisjoint(found.authorities)):
+        elif not is_usable(found) or (in_use and in_use.isdisjoint(found.authorities)):
             reason = _("does not fit the CA or the key in use")
-        elif not _names_host(found, node) or misnamed_certificate(node):
+        elif not names_host(found, node) or misnamed_certificate(node):
             reason = _("does not name the host")
         else:
             continue
@@ -217,7 +219,7 @@ def values_in(database: IO[bytes], source: str) -> dict[str, bytes]:
     latest: dict[bytes, bytes | None] = dict.fromkeys(key.encode() for key in _KEYS)
     for bucket, rows in bbolt.walk_buckets(snapshot.reader(database), source):
         for position, row in rows if bucket == b"key" else ():
-            if OBJECT.encode() in row and (write := bbolt._write(position, row, source)).key in latest:
+            if OBJECT.encode() in row and (write := write_of(position, row, source)).key in latest:
                 latest[write.key] = write.value
     return {key.decode(): value for key, value in latest.items() if value is not None}
 

@@ -14,7 +14,7 @@ from fleetrecover.commands import evidence, probes
 from fleetrecover.commands.history import StoredKey, batches
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.errors import InputError, RemoteError
-from fleetrecover.etcd import bbolt
+from fleetrecover.etcd._writes import Write, latest_writes
 from fleetrecover.etcd.history import encode_row, revision_key
 from fleetrecover.facts import RESEED, KeptData, NodeFacts, RunDir, Survey
 from fleetrecover.language import joined
@@ -76,7 +76,7 @@ class _LiveKeys:
     member: RunningMember
     _found: dict[tuple[int, bytes], StoredKey | None] = field(default_factory=dict)
 
-    def beside(self, writes: Mapping[bytes, bbolt._Write], at: int) -> Iterator[tuple[bbolt._Write, StoredKey | None]]:
+    def beside(self, writes: Mapping[bytes, Write], at: int) -> Iterator[tuple[Write, StoredKey | None]]:
         """Yield each write with the cluster's version of its key at a revision. A batch is read when it is reached."""
         for batch in batches((key, len(write.value or b"")) for key, write in writes.items()):
             unread = [key for key in batch if (at, key) not in self._found]
@@ -94,13 +94,13 @@ def _with_unmatched_keys(data: KeptData, reader: NodeReader, live: _LiveKeys) ->
     seen: set[bytes] = set()
     unmatched, contradicted = 0, False
     try:
-        for number, writes in enumerate(bbolt._latest_writes(remote_pages(reader, path), path)):
+        for number, writes in enumerate(latest_writes(remote_pages(reader, path), path)):
             if unmatched:
                 break  # older pages could only raise the count
             if number == _PAGE_GROUPS:
                 return replace(data, unmatched=None)
             at = data.revision if data.revision and live.member.has_revision(data.revision) else 0
-            latest: dict[bytes, bbolt._Write] = {}
+            latest: dict[bytes, Write] = {}
             for write in writes:
                 if write.key not in seen:
                     seen.add(write.key)

@@ -27,7 +27,8 @@ from fleetrecover.facts import (
 )
 from fleetrecover.language import _
 from fleetrecover.model import Fleet
-from fleetrecover.runtime import Listed, _passwords, runtime_of, starters, wanted_name
+from fleetrecover.runtime import Listed, runtime_of, starters, wanted_name
+from fleetrecover.runtime._definitions import passwords_of_definition
 from fleetrecover.survey.data_files import files_to_assess, first_data_probes, read_data
 from fleetrecover.survey.prerequisites import (
     certificate_files,
@@ -67,7 +68,7 @@ def read_instances(fleet: Fleet, reader: NodeReader, memory: ReadCache, *, logs:
     listed = found or Listed(())
     containers, odd = reader.tried("containers", lambda: rt.instances(listed, lambda probe: memory.read(reader, probe)))
     for container in containers or ():
-        remember(*(_passwords(container.spec) if container.spec is not None else ()))
+        remember(*(passwords_of_definition(container.spec) if container.spec is not None else ()))
     if found is None or containers is None:
         # Its containers are unknown and so cannot be stopped: mark the node as inaccessible.
         engine, engine_problem = None, engine_problem or listing_problem or odd

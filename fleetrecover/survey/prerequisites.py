@@ -9,9 +9,10 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any
 
+from fleetrecover.cluster._certificate_checks import is_usable, names_host
 from fleetrecover.cluster.instances import files_on_host
-from fleetrecover.cluster.members import addresses_of, host_of_url
-from fleetrecover.cluster.obstacles import ROOT, _covers, misnamed_certificate, not_supplied
+from fleetrecover.cluster.members import host_of_url
+from fleetrecover.cluster.obstacles import ROOT, misnamed_certificate, not_supplied
 from fleetrecover.commands import evidence, probes
 from fleetrecover.commands._hosts import missing_user
 from fleetrecover.commands.base import Probe
@@ -243,7 +244,7 @@ def _supplied_by_donor(survey: Survey, transport: Transport, node: NodeFacts) ->
         theirs = NodeReader(donor.host, transport).read(probe)
         filled = list(map(_filled_from, own, theirs))
         read = read_certificates(reader, node, filled)
-        if len(read) != len(node.certificates) or not all(map(_is_usable, read)):
+        if len(read) != len(node.certificates) or not all(map(is_usable, read)):
             continue
         if not all(_may_be_copied(node, paths, *pair) for pair in zip(filled, read, strict=True)):
             continue
@@ -267,7 +268,7 @@ def _may_be_copied(
 
     The host that lacks a file chooses its path, so it could name any key of the donor. test_only_the_hosts_own_key_is_copied
     """
-    from fleetrecover.cluster.certificates import _is_authority  # noqa: PLC0415 - imported while the nodes answer
+    from fleetrecover.cluster._x509 import is_authority  # noqa: PLC0415 - imported while the nodes answer
 
     files = found.files
     for path, content in ((files.cert, found.cert), (files.ca, found.ca)):
@@ -278,16 +279,7 @@ def _may_be_copied(
     # Without openssl on the donor, only its name shows whose key it is.
     stem = posixpath.splitext(files.cert)[0]
     is_its_key = certificate.key_matches or files.key in (files.cert, f"{stem}-key.pem", f"{stem}.key")
-    return bool(is_its_key) and _names_host(certificate, node) and not _is_authority(found.cert)
-
-
-def _names_host(certificate: Certificate, node: NodeFacts) -> bool:
-    """Return whether a certificate is for one of a host's names or addresses. One without any has only its subject."""
-    peer_hosts = (host for each in node.certificates for host in each.peer_hosts)
-    hosts = {*addresses_of(node), *peer_hosts, node.hostname} - {"", "localhost"}
-    if not certificate.names:
-        return any(f"-{certificate.subject}".endswith(f"-{host}") for host in hosts)
-    return any(_covers(name, host) for name in certificate.names for host in hosts)
+    return bool(is_its_key) and names_host(certificate, node) and not is_authority(found.cert)
 
 
 def _filled_from(own: evidence.CertificateBytes, theirs: evidence.CertificateBytes) -> evidence.CertificateBytes:
@@ -296,11 +288,6 @@ def _filled_from(own: evidence.CertificateBytes, theirs: evidence.CertificateByt
     cert, key, ca = (theirs if pair == ("missing", "there") else own for pair in pairs)
     states = cert.states[0], key.states[1], ca.states[2]
     return replace(own, cert=cert.cert, key_digest=key.key_digest, ca=ca.ca, states=states)
-
-
-def _is_usable(found: Certificate) -> bool:
-    is_mismatched = found.key_matches is False or found.ca_matches is False
-    return not (found.faults or found.problem or found.expired or is_mismatched)
 
 
 def _with_copies(survey: Survey, transport: Transport) -> Survey:

@@ -171,7 +171,7 @@ class ReadCache:
         with self._lock:
             return self._marks.setdefault(name, Bookmark())
 
-    def _with_bookmark_only(self, name: str, new_name: str) -> ReadCache:
+    def with_bookmark_only(self, name: str, new_name: str) -> ReadCache:
         """Return a new cache that reads a node's WAL on from here, for an inventory that gives the node another name."""
         return ReadCache(_marks={new_name: self.bookmark(name)})
 

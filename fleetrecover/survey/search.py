@@ -12,7 +12,6 @@ from functools import partial
 
 from fleetrecover.cluster.instances import called, own_container
 from fleetrecover.cluster.obstacles import ROOT
-from fleetrecover.commands.containers import containers
 from fleetrecover.commands.search import EtcdTraces, WalHolder, traces
 from fleetrecover.diagnosis.rules.instances import unsupported_findings
 from fleetrecover.errors import InputError
@@ -20,12 +19,11 @@ from fleetrecover.facts import Container, PodSetup, Survey
 from fleetrecover.language import _, formatted, joined, term
 from fleetrecover.model import EtcdSettings, Fleet, Host, Transport
 from fleetrecover.runtime import KINDS, kind_of, runtime_of
-from fleetrecover.runtime.container_facts import containers_in
+from fleetrecover.runtime._definitions import every_etcd_container
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import NodeReader, ReadCache
 
 _STATIC_POD = "static-pod"
-_ENGINES = ("docker", "podman")
 _OF_KUBELET = "k8s_"
 """How the kubelet names its containers. Such a one is a workload, or the static pod that its own runtime finds."""
 
@@ -244,16 +242,13 @@ def _with_data(surveys: Sequence[Survey], reader: NodeReader) -> Iterator[tuple[
         if (own := _instance(survey)) is not None and survey.nodes[0].has_member:
             yield survey, own, _data_of(survey)
     engines = {each.fleet.etcd.runtime: each for each in reversed(surveys) if each.nodes[0].cli_problem is None}
-    for survey in (engines[kind] for kind in _ENGINES if kind in engines):
-        cli = runtime_of(survey.fleet).cli
-        listed = reader.tried("containers", partial(_etcd_containers, reader, cli))[0] or ()
+    for survey in engines.values():
+        listed = (
+            reader.tried("containers", partial(every_etcd_container, runtime_of(survey.fleet), reader.read))[0] or ()
+        )
         for each in sorted(listed, key=lambda each: not each.running):
             if not each.name.startswith(_OF_KUBELET) and each.state != "created" and each.made_by is None:
                 yield survey, each, each.data_path or _("container {name}", name=each.name)
-
-
-def _etcd_containers(reader: NodeReader, cli: str) -> tuple[Container, ...]:
-    return containers_in(cli, reader.read(containers(cli, "etcd")), reader.read)
 
 
 def _process_places(seen: EtcdTraces | None, problem: str) -> Iterator[str]:

@@ -7,13 +7,14 @@ import time
 from dataclasses import replace
 from typing import Any
 
+from fleetrecover.cluster._unknown_log import LOG_UNKNOWN, has_unknown_log
 from fleetrecover.cluster.instances import files_on_host, own_of
-from fleetrecover.cluster.symptoms import _LOG_UNKNOWN, _has_unknown_log, keeps_being_stopped
+from fleetrecover.cluster.symptoms import keeps_being_stopped
 from fleetrecover.commands import rancher, symptoms
 from fleetrecover.commands._stops import last_exit, pod_stops
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.evidence import CertificateFiles
-from fleetrecover.etcd.symptoms import WINDOW, FlushTimes, _ends_before, read_symptoms
+from fleetrecover.etcd.symptoms import WINDOW, FlushTimes, ends_before, read_symptoms
 from fleetrecover.facts import Container, NodeFacts, Problem
 from fleetrecover.language import _
 from fleetrecover.model import Fleet
@@ -74,7 +75,7 @@ def with_symptoms(fleet: Fleet, reader: NodeReader, node: NodeFacts) -> NodeFact
         node = replace(node, symptoms=replace(seen, stops=max(0, seen.stops - _stops_of_runs(node))))
         gap = _gap_in_log(node, own, text, now)
     if gap:
-        node = replace(node, unknown=(*node.unknown, Problem(_LOG_UNKNOWN, gap)))
+        node = replace(node, unknown=(*node.unknown, Problem(LOG_UNKNOWN, gap)))
     wanted = _cause_probes(fleet, node, own)
     results = reader.batch(list(wanted.values())) if wanted else []
     for (fact, each), result in zip(wanted.items(), results, strict=True):
@@ -98,7 +99,7 @@ def _gap_in_log(node: NodeFacts, own: Container, text: str, now: float) -> str:
     if _STREAMS.isdisjoint(outputs.split(",")):
         return _("etcd logs to {file}", file=outputs)
     started = seconds(own.started_at)
-    if started is not None and _ends_before(text, started, now, node.utc_offset):
+    if started is not None and ends_before(text, started, now, node.utc_offset):
         return _("it has no line since etcd's last start")
     return ""
 
@@ -139,7 +140,7 @@ def _cause_probes(fleet: Fleet, node: NodeFacts, own: Container) -> dict[str, Pr
     # Without a leader, every request is slow.
     has_leader = node.status is not None and node.status.leader_id != 0
     is_slow = seen is not None and bool(seen.stalls or (seen.is_slow and has_leader))
-    if flushes is not None and (is_slow or _has_unknown_log(node)):
+    if flushes is not None and (is_slow or has_unknown_log(node)):
         wanted["flush_times"] = flushes
     if keeps_being_stopped(node):
         wanted["stoppers"] = symptoms.stoppers()

@@ -9,8 +9,7 @@ from typing import Any
 
 import pytest
 
-from fleetrecover import limits
-from fleetrecover import steps as s
+from fleetrecover import limits, steps as s
 from fleetrecover.apply.instances import reason_of
 from fleetrecover.apply.membership import await_joined, labelled, remove_failed_learner
 from fleetrecover.commands.paths import RunPaths

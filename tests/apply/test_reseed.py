@@ -14,8 +14,7 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.apply import seed_source
-from fleetrecover.commands import actions, probes
-from fleetrecover.commands import seed as seed_commands
+from fleetrecover.commands import actions, probes, seed as seed_commands
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, FleetRecoverError, FormatError
 from fleetrecover.etcd.bbolt import DbFacts, read_facts

@@ -10,8 +10,7 @@ from typing import Any
 
 import pytest
 
-from fleetrecover import limits
-from fleetrecover import steps as s
+from fleetrecover import limits, steps as s
 from fleetrecover.commands.base import BUSY, LOST_HOLD, TIMED_OUT, Action, Probe
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, FleetRecoverError, Held, OutcomeUnknown, StoppedPartWay, Unreachable

@@ -11,8 +11,7 @@ from typing import Any
 
 import pytest
 
-from fleetrecover import limits
-from fleetrecover import steps as s
+from fleetrecover import limits, steps as s
 from fleetrecover.apply import reset
 from fleetrecover.apply.start import let_go
 from fleetrecover.docker.rewrite import quarantine

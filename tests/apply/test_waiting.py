@@ -10,8 +10,7 @@ from typing import Any
 
 import pytest
 
-from fleetrecover import limits
-from fleetrecover import steps as s
+from fleetrecover import limits, steps as s
 from fleetrecover.apply.instances import describe_instance, describe_member, reason_of
 from fleetrecover.apply.isolation import await_proof
 from fleetrecover.apply.waiting import first_healthy, is_healthy, wait

@@ -11,8 +11,7 @@ from typing import Any
 import pytest
 
 from fleetrecover import commands
-from fleetrecover.commands import containers, evidence, probes
-from fleetrecover.commands import snapshots as snapshot_commands
+from fleetrecover.commands import containers, evidence, probes, snapshots as snapshot_commands
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.restore import neighbours, restore_state

@@ -19,8 +19,7 @@ from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
 from fleetrecover.diagnosis.verification import expectation
 from fleetrecover.errors import Degraded, InputError
 from fleetrecover.facts import Container, Problem, RunDir, RunManifest, Survey
-from fleetrecover.flows import observe, salvage
-from fleetrecover.flows import recover as flow
+from fleetrecover.flows import observe, recover as flow, salvage
 from fleetrecover.flows.observe import RecoverEnvironment
 from fleetrecover.planning.conclusion import combine, conclude
 from fleetrecover.planning.ending import offer_dead

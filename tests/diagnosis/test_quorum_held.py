@@ -7,8 +7,7 @@ from typing import Any
 
 from fleetrecover.cluster.members import live_seats, members_of
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.diagnosis import diagnose as diagnosis
-from fleetrecover.diagnosis import quorum_held
+from fleetrecover.diagnosis import diagnose as diagnosis, quorum_held
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, NodeFacts

@@ -14,8 +14,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from hypothesis import HealthCheck, Phase, given, settings
-from hypothesis import strategies as st
+from hypothesis import HealthCheck, Phase, given, settings, strategies as st
 
 from fleetrecover.docker.argv import from_argv, render, seccomp_profile, to_argv
 from fleetrecover.docker.inspect import from_inspect

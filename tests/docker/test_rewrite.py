@@ -5,8 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
+from hypothesis import given, strategies as st
 
 from fleetrecover.docker.parts import Endpoint, Mount, MountPoint, Port
 from fleetrecover.docker.rewrite import (

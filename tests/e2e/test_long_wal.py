@@ -12,6 +12,7 @@ from fleetrecover.commands.probes import parse_proof
 from fleetrecover.etcd.wal import Bookmark
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.remote import open_transport, sockets
+from fleetrecover.remote._connecting import connect_to
 from fleetrecover.survey.verify import verify, whole_fleet
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
@@ -52,7 +53,7 @@ def test_recover_from_connects_to_the_peers_before_it_reads_the_wal_and_reads_th
     lab, _ = fleet(3, "3.4.23")
     lab.client().fill("/bulk/", 4000, 10_000)
     _, survivor = lose_most(lab)
-    events, connect, finish = [], sockets._connect_to, Bookmark._finish
+    events, connect, finish = [], connect_to, Bookmark._finish
 
     def read(bookmark, reader, needed, fetch):
         events.append("rest of the WAL" if reader.names else "whole WAL")

@@ -10,6 +10,7 @@ import pytest
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, snapshot
+from fleetrecover.etcd._writes import count_existing_keys
 from tests.etcd.writers import DbWriter, bytes_field, etcd_db, revision, varint_field
 
 
@@ -497,15 +498,15 @@ def test_a_live_database_is_not_followed_through_pages_that_a_commit_has_reused(
 def test_existing_keys_are_counted_without_their_older_versions_and_deleted_keys() -> None:
     rows = {revision(number): bytes_field(1, key) for number, key in enumerate([b"a", b"a", b"b", b"c"], 2)}
     rows[revision(6) + b"t"] = bytes_field(1, b"b")
-    assert bbolt._count_existing_keys(Recorder(DbWriter().build({b"key": rows, b"meta": {}})), "db") == 2
+    assert count_existing_keys(Recorder(DbWriter().build({b"key": rows, b"meta": {}})), "db") == 2
 
 
 def test_a_damaged_record_leaves_the_number_of_keys_unknown_and_a_damaged_page_is_an_error() -> None:
     rows = {revision(number): bytes_field(1, b"k%d" % number) + bytes_field(5, bytes(200)) for number in range(2, 100)}
     rows[revision(50)] = b"\xff not a KeyValue"
     data = DbWriter().build({b"key": rows, b"meta": {}})
-    assert bbolt._count_existing_keys(Recorder(data), "db") is None
+    assert count_existing_keys(Recorder(data), "db") is None
 
     page = data.index(b"k80") // 4096 * 4096
     with pytest.raises(FormatError):
-        bbolt._count_existing_keys(Recorder(data[:page] + bytes(16) + data[page + 16 :]), "db")
+        count_existing_keys(Recorder(data[:page] + bytes(16) + data[page + 16 :]), "db")

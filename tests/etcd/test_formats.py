@@ -8,8 +8,7 @@ import json
 from collections.abc import Callable
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
+from hypothesis import given, strategies as st
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, entries, etcdctl, frames, membership, protobuf, snapshot, wal

@@ -22,8 +22,7 @@ from fleetrecover.etcd.stores import Differences, differences, named
 from fleetrecover.etcd.wal import load_log
 from tests.etcd import binaries, cases
 from tests.etcd.cluster import Cluster, Node
-from tests.etcd.writers import cluster as cluster_of_three
-from tests.etcd.writers import conf_change
+from tests.etcd.writers import cluster as cluster_of_three, conf_change
 from tests.fakes.logs import THREE, log
 from tests.fakes.surveys import database
 

@@ -11,8 +11,7 @@ from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.units import MADE_ANEW
 from fleetrecover.errors import CommandFailed, FleetRecoverError, OutcomeUnknown, Unreachable
-from fleetrecover.flows import recover as recover_flow
-from fleetrecover.flows import restore, restore_run, session
+from fleetrecover.flows import recover as recover_flow, restore, restore_run, session
 from fleetrecover.flows.recover import recover
 from fleetrecover.flows.recover_run import RecoveryRun
 from fleetrecover.flows.undo import clean, undo

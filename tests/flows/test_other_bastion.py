@@ -7,12 +7,10 @@ from collections.abc import Mapping
 import pytest
 
 from fleetrecover.flows import observe
-from fleetrecover.model import Fleet
-from fleetrecover.model import Host as Address
+from fleetrecover.model import Fleet, Host as Address
 from fleetrecover.util.run_names import LAST
 from tests.fakes.nodes import address
-from tests.worlds import hosts as hosts_of
-from tests.worlds import world as world_of
+from tests.worlds import hosts as hosts_of, world as world_of
 from tests.worlds.builders import (
     off,
     on,

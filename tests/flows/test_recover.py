@@ -18,8 +18,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.verification import Expectation, Hashes, best_seen, judge
 from fleetrecover.errors import CommandFailed, FleetRecoverError, Held, Refused, StoppedPartWay, Undetermined
 from fleetrecover.facts import RESEED, Container, NodeFacts, Problem, RunDir, RunManifest, Survey
-from fleetrecover.flows import observe, recover_run, salvage, single_step
-from fleetrecover.flows import recover as flow
+from fleetrecover.flows import observe, recover as flow, recover_run, salvage, single_step
 from fleetrecover.flows.observe import effective, look
 from fleetrecover.planning.conclusion import conclude
 from fleetrecover.planning.fingerprint import fingerprint

@@ -16,8 +16,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import InputError, Refused, Undetermined
 from fleetrecover.facts import Survey
-from fleetrecover.flows import observe, salvage, session
-from fleetrecover.flows import recover as flow
+from fleetrecover.flows import observe, recover as flow, salvage, session
 from fleetrecover.flows.observe import RecoverEnvironment
 from fleetrecover.flows.recover import recover
 from fleetrecover.planning.fingerprint import fingerprint

@@ -11,15 +11,13 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.apply import start
-from fleetrecover.apply import undo as apply_undo
+from fleetrecover.apply import start, undo as apply_undo
 from fleetrecover.apply.driver import Driver
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, FleetRecoverError, StoppedPartWay
 from fleetrecover.facts import Survey
-from fleetrecover.flows import observe, recover_run, single_step
-from fleetrecover.flows import recover as flow
+from fleetrecover.flows import observe, recover as flow, recover_run, single_step
 from fleetrecover.records.journal import Journal
 from tests.fakes import surveys
 from tests.fakes.drivers import recovery_driver, undo_driver

@@ -14,8 +14,7 @@ from fleetrecover.planning.undo import make_undo
 from fleetrecover.systemd.unit import UnitSpec
 from tests.fakes.nodes import DATA, FakeFleet, Unit, fleeting
 from tests.fakes.recovery import RUN, all_steps, finish, planned
-from tests.fakes.restore import NEIGHBOURS, RestoreFleet
-from tests.fakes.restore import broken as to_restore
+from tests.fakes.restore import NEIGHBOURS, RestoreFleet, broken as to_restore
 from tests.fakes.undo import UndoFleet, put_back
 from tests.golden.stage import Situation
 

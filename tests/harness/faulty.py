@@ -20,8 +20,7 @@ from pathlib import Path
 from typing import IO, Any, TypeVar
 
 from fleetrecover import limits, remote
-from fleetrecover.apply import driver, lease, membership
-from fleetrecover.apply import driver as lane
+from fleetrecover.apply import driver, driver as lane, lease, membership
 from fleetrecover.cli import root
 from fleetrecover.commands.base import LOST_HOLD
 from fleetrecover.errors import RemoteError

@@ -17,8 +17,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from hypothesis import HealthCheck, Phase, given, settings
-from hypothesis import strategies as st
+from hypothesis import HealthCheck, Phase, given, settings, strategies as st
 
 from fleetrecover.errors import FleetRecoverError
 from tests.docker.dockerd import PrivateDockerd, missing

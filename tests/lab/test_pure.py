@@ -13,8 +13,7 @@ from pathlib import Path
 
 import pytest
 from cryptography import x509
-from hypothesis import given
-from hypothesis import strategies as st
+from hypothesis import given, strategies as st
 
 from fleetrecover.cluster.certificates import read_certificate
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles

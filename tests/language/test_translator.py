@@ -8,8 +8,7 @@ from gettext import GNUTranslations
 
 import pytest
 from babel.messages import Catalog
-from hypothesis import given
-from hypothesis import strategies as st
+from hypothesis import given, strategies as st
 from rich.cells import cell_len
 
 from fleetrecover.errors import Unreachable

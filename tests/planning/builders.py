@@ -28,8 +28,7 @@ from fleetrecover.facts import (
     SupervisorKind,
     Survey,
 )
-from fleetrecover.planning import restore as r
-from fleetrecover.planning import undo as u
+from fleetrecover.planning import restore as r, undo as u
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan

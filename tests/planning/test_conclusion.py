@@ -16,8 +16,7 @@ from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.verification import Hashes
 from fleetrecover.errors import Degraded, FleetRecoverError
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role, Survey
-from fleetrecover.flows import observe
-from fleetrecover.flows import recover as flow
+from fleetrecover.flows import observe, recover as flow
 from fleetrecover.flows.observe import RecoverEnvironment, concluded
 from fleetrecover.planning.conclusion import (
     Conclusion,

@@ -4,8 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover import limits
-from fleetrecover import steps as s
+from fleetrecover import limits, steps as s
 from fleetrecover.facts import AWAITS_QUORUM, Problem, Server
 from fleetrecover.planning._stop_order import stop_grace
 from fleetrecover.steps._hung import RestartHung

@@ -9,14 +9,10 @@ from fleetrecover.cluster import objects
 from fleetrecover.cluster._encoding import fields, with_fields
 from fleetrecover.cluster.objects import ObjectName, metadata, name_of
 from fleetrecover.etcd.protobuf import number_field
+from fleetrecover.flows._late_changes import with_late_changes
 from fleetrecover.flows.history import OpenHistory
 from fleetrecover.flows.undelete import UndeleteReport
-from fleetrecover.flows.undelete_selection import (
-    UndeleteOptions,
-    _with_late_changes,
-    has_lost_keys,
-    revision_in_snapshot,
-)
+from fleetrecover.flows.undelete_selection import UndeleteOptions, has_lost_keys, revision_in_snapshot
 from fleetrecover.planning.undelete import Wanted
 from fleetrecover.report.history import print_undelete_plan
 from fleetrecover.util.moments import Moment
@@ -308,7 +304,7 @@ def test_a_definition_without_its_resources_says_to_repeat_the_first_command(sto
 
 def late_cautions(story, at):
     options = UndeleteOptions(Wanted("shop"))
-    return _with_late_changes(planned(story, at=at), OpenHistory(story.history), options).cautions
+    return with_late_changes(planned(story, at=at), OpenHistory(story.history), options).cautions
 
 
 @pytest.mark.parametrize(("seconds", "is_late"), [(40, True), (3600, False)])

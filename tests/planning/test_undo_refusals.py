@@ -25,8 +25,7 @@ from fleetrecover.facts import (
 )
 from fleetrecover.planning import undo as u
 from fleetrecover.planning.clean import make_clean
-from tests.cluster.builders import reset_survivor as survivor
-from tests.cluster.builders import seeded_node, staged_node, wiped_survivor
+from tests.cluster.builders import reset_survivor as survivor, seeded_node, staged_node, wiped_survivor
 from tests.fakes.logs import log
 from tests.fakes.recovery import NEXT, RUN
 from tests.fakes.surveys import container, node, status, survey

@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.docker.argv import _passwords_in, _passwords_of, from_argv, masked, to_argv
+from fleetrecover.docker._passwords import passwords_in, passwords_of
+from fleetrecover.docker.argv import from_argv, masked, to_argv
 from fleetrecover.language import _
 from fleetrecover.records.journal import Journal, read_events
 from fleetrecover.records.saved_plan import plan_text, read_plan
@@ -90,11 +91,11 @@ def test_names_and_addresses_are_not_taken_for_passwords() -> None:
     command = ("etcd", "--initial-cluster=keystone=https://a:2380", "--key-file=/k.pem", "--user", "1000:1000")
     spec = from_argv(["docker", "run", "--env=MY_IP=10.0.0.1", "--env=ETCD_INITIAL_CLUSTER_TOKEN=production", "img"])
     assert masked(replace(spec, command=command)).command == command
-    assert _passwords_of(replace(spec, command=command)) == set()
+    assert passwords_of(replace(spec, command=command)) == set()
 
 
 @pytest.mark.parametrize(
     "command", ["sshpass -p {} ssh -W %h:%p jump", "env SSHPASS={} ssh jump", "ncat --proxy-auth me:{} %h %p"]
 )
 def test_the_password_of_a_proxy_command_is_found(command: str) -> None:
-    assert _passwords_in(command.format(PASSWORD)) == {PASSWORD}
+    assert passwords_in(command.format(PASSWORD)) == {PASSWORD}

@@ -9,6 +9,7 @@ import pytest
 from fleetrecover import limits
 from fleetrecover.model import Command
 from fleetrecover.remote import open_transport, sockets
+from fleetrecover.remote._connecting import connect_to
 from fleetrecover.remote._handover import handing_over
 
 pytestmark = pytest.mark.lab
@@ -17,7 +18,7 @@ pytestmark = pytest.mark.lab
 @pytest.fixture
 def attempts(monkeypatch):
     """The labels of the servers for which a TCP connection was begun. An early one has none."""
-    begun, connect = [], sockets._connect_to
+    begun, connect = [], connect_to
     monkeypatch.setattr(sockets, "_connect_to", lambda target: begun.append(target.label) or connect(target))
     return begun
 

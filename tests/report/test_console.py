@@ -21,8 +21,7 @@ from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.records.journal import PastRun
 from fleetrecover.records.results import RecoveryReport, StepResult
-from fleetrecover.report import console, runs, timeline
-from fleetrecover.report import diagnosis as judging
+from fleetrecover.report import console, diagnosis as judging, runs, timeline
 from fleetrecover.report.tables import Column, Row, arrange, print_table, prose, wrapped
 from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.steps.labels import kinds

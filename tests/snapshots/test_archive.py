@@ -7,8 +7,7 @@ import io
 import zipfile
 
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
+from hypothesis import given, settings, strategies as st
 
 from fleetrecover.errors import FormatError, InputError
 from fleetrecover.snapshots import archive

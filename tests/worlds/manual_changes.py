@@ -28,12 +28,9 @@ from contextlib import contextmanager
 from dataclasses import replace
 
 import fleetrecover.flows.undo
-from fleetrecover.model import Fleet
-from fleetrecover.model import Host as Address
+from fleetrecover.model import Fleet, Host as Address
 from tests.fakes.nodes import address
-from tests.worlds import hosts as hosts_of
-from tests.worlds import outage_series
-from tests.worlds import world as world_of
+from tests.worlds import hosts as hosts_of, outage_series, world as world_of
 from tests.worlds.disks import ADD, EMPTY, REMOVE, WRITE, Disk, Entry
 from tests.worlds.harness import Answer, Clock, Command
 from tests.worlds.history import CLUSTER

@@ -14,8 +14,7 @@ from tests.worlds.harness import Answer, Clock, Command, type_in
 from tests.worlds.history import History
 from tests.worlds.hosts import Host, own_container
 from tests.worlds.invariants import REFUSALS, Failure, gist
-from tests.worlds.oracle import served
-from tests.worlds.oracle import serving as serving_now
+from tests.worlds.oracle import served, serving as serving_now
 from tests.worlds.outages import lay_disks
 from tests.worlds.world import Hazard, World
 

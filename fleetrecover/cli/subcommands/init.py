@@ -14,11 +14,11 @@ from fleetrecover.cli._source import (
     FILE_ENDS,
     TARGET,
     ClusterName,
+    ClusterSource,
     Gateway,
     Group,
     Instance,
     Key,
-    Source,
     Sudo,
     key_file,
 )
@@ -70,7 +70,7 @@ def init(
             _("{output} already exists; it was not changed", output=output),
             hint=_("name another file with -o, or - for stdout"),
         )
-    source = Source(origin, cluster, sudo, gateway, group, key_file(key), instance)
+    source = ClusterSource(origin, cluster, sudo, gateway, group, key_file(key), instance)
     if instance is not None and source.is_file:
         raise UsageError(_("--instance needs a host, but `init` only reads the file"), hint=_("give --from HOST"))
     with handing_over():

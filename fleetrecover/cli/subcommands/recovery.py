@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from fleetrecover.cli._questions import unless_all_of
-from fleetrecover.cli._source import ClusterName, Gateway, Group, Instance, Key, Source, Sudo, key_file
+from fleetrecover.cli._source import ClusterName, ClusterSource, Gateway, Group, Instance, Key, Sudo, key_file
 from fleetrecover.cli._written import WrittenInventory, inventory_from, open_fleet_with_cache
 from fleetrecover.cli.context import ask, confirmed, environment, open_fleet, print_json, say, settings
 from fleetrecover.cli.params import (
@@ -320,7 +320,7 @@ def recover(
     """Recover the cluster. Run it again to resume."""
     if dry_run and plan_file is not None:
         raise UsageError(_("--dry-run prints the current plan, so it takes no --plan"), hint=_("leave one of them out"))
-    source = Source(origin or "", cluster, sudo, gateway, group, key, instance)
+    source = ClusterSource(origin or "", cluster, sudo, gateway, group, key, instance)
     if origin is None and source.options:
         raise UsageError(
             _("{option} goes with --from", option=source.options[0]),
@@ -442,7 +442,8 @@ def step(
     yes: Yes = None,
 ) -> None:
     """Run one kind of step, as the `fab` tasks do."""
-    from fleetrecover.flows.single_step import _is_confirmed, do_next, named, ready, what_next
+    from fleetrecover.flows._confirmed import is_confirmed
+    from fleetrecover.flows.single_step import do_next, named, ready, what_next
     from fleetrecover.report.confirmation import print_summary
     from fleetrecover.report.console import print_stages, print_steps
     from fleetrecover.report.tables import prose
@@ -467,7 +468,7 @@ def step(
         if adds_voter and len(survey.healthy) == 1:
             say(_("The cluster takes no writes from now until `fab join` has started the new voter."))
         cluster, answer = survey.fleet.cluster, yes
-        if not _is_confirmed(plan):
+        if not is_confirmed(plan):
             print_summary(settings.err, survey, diagnosis, plan)
         elif yes is None:
             answer = cluster

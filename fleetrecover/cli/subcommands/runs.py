@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Annotated, Any
+from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
@@ -14,6 +14,9 @@ from fleetrecover.cli.context import ask, open_fleet, planned, print_json, say, 
 from fleetrecover.cli.params import Yes
 from fleetrecover.errors import FleetRecoverError, UsageError
 from fleetrecover.language import _, counted, formatted, joined, ngettext
+
+if TYPE_CHECKING:
+    from fleetrecover.facts import Survey
 
 app = typer.Typer()
 listing = typer.Typer()
@@ -140,7 +143,7 @@ def _closed(fleet: Any, transport: Any, accepted: Any) -> list[str]:
     from fleetrecover.cluster.runs import closed_runs
     from fleetrecover.diagnosis.advice import refuse_without_rights
     from fleetrecover.flows._lost_writes import naming_lost_keys
-    from fleetrecover.planning.clean import _in_cleaning_order, check_all_kept
+    from fleetrecover.planning.clean import check_all_kept
     from fleetrecover.survey.collect import take_survey
     from fleetrecover.survey.kept_data import look_at_kept
 
@@ -168,8 +171,7 @@ def report(
 ) -> None:
     """Show what a run did, from this workstation's journal. Connects to no node."""
     from fleetrecover.records.journal import find_run, read_events
-    from fleetrecover.report import markdown as ticket
-    from fleetrecover.report import timeline
+    from fleetrecover.report import markdown as ticket, timeline
     from fleetrecover.report.console import print_story
     from fleetrecover.report.html import render
     from fleetrecover.util.files import write_private
@@ -315,3 +317,11 @@ def runs() -> None:
         print_json(runs_document(found))
         return
     print_runs(settings.out, found)
+
+
+def _in_cleaning_order(survey: Survey, runs: Sequence[str]) -> list[str]:
+    """Put the repairs first: their backups are compared through the records of other runs, and no run needs theirs."""
+    from fleetrecover.cluster.options import Remedy
+    from fleetrecover.cluster.runs import run_of
+
+    return sorted(runs, key=lambda run: run_of(survey, run).kind != Remedy.REPAIR)

@@ -172,8 +172,7 @@ def restore(
     bump_revision: BumpRevision = None,
 ) -> None:
     """Test a snapshot in isolation, then restore it on all nodes. Run it again to resume."""
-    from fleetrecover.flows.restore import RestoreEnvironment, RestoreOptions, preview
-    from fleetrecover.flows.restore import restore as run
+    from fleetrecover.flows.restore import RestoreEnvironment, RestoreOptions, preview, restore as run
     from fleetrecover.report.snapshots import preview_document, print_restore_plan, print_restored, restored_document
 
     names = recover_options(dead, None).dead

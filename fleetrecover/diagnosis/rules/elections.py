@@ -13,8 +13,8 @@ from fleetrecover.cluster.members import ClusterMember, quorum, voting
 from fleetrecover.cluster.obstacles import current_error, is_removed_cause
 from fleetrecover.cluster.placement import can_elect
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
+from fleetrecover.diagnosis.rules._addresses import moved_hosts_finding
 from fleetrecover.diagnosis.rules.certificates import WRONG_CA
-from fleetrecover.diagnosis.rules.hosts import _moved_hosts_finding
 from fleetrecover.facts import AWAITS_QUORUM, Certificate, NodeFacts, PeerPort, Survey
 from fleetrecover.language import N_, _, counted, joined, ngettext
 from fleetrecover.runtime import runtime_of
@@ -106,7 +106,7 @@ def separation_finding(survey: Survey, known: Sequence[ClusterMember], ready: Se
     if len(nodes) < needed:
         return None
     if _most_votes(survey, nodes, _are_cut_off) < needed:
-        if (moved := _moved_hosts_finding(nodes)) is not None:
+        if (moved := moved_hosts_finding(nodes)) is not None:
             return moved
         addresses = set()
         for one, other in combinations(nodes, 2):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 
 from fleetrecover.cluster._kubeadm import awaits_join
 from fleetrecover.cluster.alarms import DEFAULT_QUOTA, NOSPACE
@@ -13,6 +13,7 @@ from fleetrecover.commands.shell import quote
 from fleetrecover.diagnosis._installers import kubeadm_findings, rke_findings
 from fleetrecover.diagnosis.advice import alarm_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
+from fleetrecover.diagnosis.rules._addresses import ADDRESS_GONE as ADDRESS_GONE, moved_hosts_finding
 from fleetrecover.diagnosis.rules.certificates import certificate_findings, file_findings
 from fleetrecover.diagnosis.rules.instances import (
     crash_findings,
@@ -30,7 +31,7 @@ from fleetrecover.diagnosis.rules.runs import backup_findings
 from fleetrecover.diagnosis.rules.unknown import absent_disk_finding
 from fleetrecover.diagnosis.suggestions import OnHost, Rerun
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.language import N_, NN_, _
+from fleetrecover.language import N_, _
 
 CLOCK_WARNING = 1.0
 CLOCK_ERROR = 30.0
@@ -44,7 +45,7 @@ def host_findings(survey: Survey) -> Iterator[Finding]:
             # A reinstalled host lacks much, and `kubeadm join` brings all of it.
             for rule in (_clock, kubeadm_findings, _reset_hosts) if awaits_join(survey, node) else NODE_RULES:
                 yield from rule(survey, node)
-    yield from filter(None, [_moved_hosts_finding(survey.nodes)])
+    yield from filter(None, [moved_hosts_finding(survey.nodes)])
     yield from backup_findings(survey)
 
 
@@ -137,44 +138,6 @@ READ_ONLY = FindingType(
     check="space",
     headline=True,
 )
-
-ADDRESS_GONE = FindingType(
-    "address-gone",
-    Severity.ERROR,
-    N_("{node}: etcd is set to listen on {addresses}, which the host no longer has"),
-    N_("give the host its address back, or put the new one in etcd's URLs and certificates; then run `{recover}`"),
-    check="ports",
-    headline=True,
-)
-
-
-_PEER_ADDRESS_GONE = ADDRESS_GONE.variant(
-    NN_(
-        "{hosts} no longer has its peer address {addresses}, and cannot reach it",
-        "{hosts} no longer have their peer addresses {addresses}, and cannot reach them",
-    ),
-    N_(
-        "give each host its old address back, as a second one if need be. If that is impossible, put the new address "
-        "in etcd's --initial-advertise-peer-urls and --advertise-client-urls, in its certificates and in the "
-        "inventory. Then run `{recover}`, which updates the member list"
-    ),
-)
-
-
-def _moved_hosts_finding(nodes: Sequence[NodeFacts]) -> Finding | None:
-    """Return one finding for those of the hosts that advertise an address which leads nowhere.
-
-    It leaves no host out, because a NAT may forward that address for every host but the one behind it.
-    """
-    moved = [node for node in nodes if node.lost_peer_addresses]
-    if not moved:
-        return None
-    return _PEER_ADDRESS_GONE.on(
-        moved[0].name if len(moved) == 1 else None,
-        len(moved),
-        hosts=", ".join(node.name for node in moved),
-        addresses=", ".join(address for node in moved for address in node.lost_peer_addresses),
-    )
 
 
 _USER_MISSING = FindingType(

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterator, Sequence
 
 from fleetrecover.cluster.authentication import missing_rights
@@ -226,23 +225,6 @@ def returned_findings(survey: Survey, wish: RecoverOptions, known: Sequence[Clus
         )
         for one in back
     ]
-
-
-_SAME_NAME = FindingType(
-    "same-name",
-    Severity.WARNING,
-    N_("the members on {hosts} have the same name, {name}"),
-    N_('give each etcd its own --name and restart it. Until then a new member can fail with "member count is unequal"'),
-    degrades=False,
-)
-
-
-def _name_findings(known: Sequence[ClusterMember]) -> Iterator[Finding]:
-    """Report members that share a name. --initial-cluster takes them for one member with two URLs."""
-    for name, count in Counter(member.name for member in known if member.name).items():
-        if count > 1:
-            hosts = [member.host or hex_id(member.id) for member in known if member.name == name]
-            yield _SAME_NAME.on(None, hosts=", ".join(hosts), name=name)
 
 
 ACTIVE_ALARM = STORED_ALARM.variant(N_("alarm {kind} of {members}"))

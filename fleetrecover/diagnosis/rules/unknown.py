@@ -3,19 +3,18 @@
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Callable, Iterator, Sequence
-from dataclasses import replace
+from collections.abc import Iterator, Sequence
 
+from fleetrecover.cluster._unknown_log import LOG_UNKNOWN
 from fleetrecover.cluster.replica import Replica
-from fleetrecover.cluster.symptoms import _LOG_UNKNOWN
 from fleetrecover.commands.node_programs import PROGRAMS, Need
 from fleetrecover.diagnosis.advice import on_hosts, to_stop
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
+from fleetrecover.diagnosis.rules._absent_disks import by_disk, disk_finding, given_up_disk_findings
 from fleetrecover.errors import MissingProgram
-from fleetrecover.facts import UNMOUNTED, UNREAD, AbsentDisk, DataDir, NodeFacts, Survey
+from fleetrecover.facts import UNMOUNTED, UNREAD, AbsentDisk, NodeFacts, Survey
 from fleetrecover.language import N_, _, formatted, joined
 from fleetrecover.runtime import kind_of, manual
-from fleetrecover.util.timestamps import iso
 
 HOST_LACKS_PROGRAM = FindingType(MissingProgram.kind, Severity.ERROR, "{problem}", check="programs", degrades=False)
 """The survey itself needs the program, so nothing is known of the host. The text comes from the error."""
@@ -107,65 +106,32 @@ _OPTIONAL_MOUNT = _UNUSED_MOUNT.variant(
 
 _MAY_HOLD_NEWER_DATA = NOT_MOUNTED.variant(_UNUSED_MOUNT.message, _UNUSED_MOUNT.advice)
 
-_DISK_GIVEN_UP = FindingType(
-    "disk-given-up",
-    Severity.WARNING,
-    N_("--survivor gives up the disk for {path} on {hosts}. The next boot can mount it over etcd's data"),
-    N_("remove {path} from {source} on {hosts} before the next boot, and do not mount it"),
-    waits=True,
-)
-
 
 def absent_disk_findings(survey: Survey) -> Iterator[Finding]:
     """Yield one finding for all hosts that lack the same disk."""
-    for disk, nodes in _by_disk(survey.nodes, lambda data: data.absent):
+    for disk, nodes in by_disk(survey.nodes, lambda data: data.absent):
         yield _absent_disk_finding(survey, disk, nodes)
 
 
-def _given_up_disk_findings(survey: Survey) -> Iterator[Finding]:
-    """Yield the disks that a run gives up, and that are still set to come at boot."""
-    for disk, nodes in _by_disk(survey.nodes, lambda data: data.unused_mount):
-        if disk.at_boot:
-            yield _disk_finding(_DISK_GIVEN_UP, disk, nodes)
-
-
 def _unused_mount_findings(survey: Survey) -> Iterator[Finding]:
-    for disk, nodes in _by_disk(survey.nodes, lambda data: data.unused_mount):
+    for disk, nodes in by_disk(survey.nodes, lambda data: data.unused_mount):
         if disk.at_boot:
             continue
         used = [node for node in nodes if node.healthy or (node.log is not None and not Replica.of(node).is_empty)]
         if used:
-            yield _disk_finding(_UNUSED_MOUNT, disk, used)
+            yield disk_finding(_UNUSED_MOUNT, disk, used)
         if empty := [node for node in nodes if node not in used]:
-            yield _disk_finding(_OPTIONAL_MOUNT, disk, empty, _mount_commands(survey, disk, empty))
+            yield disk_finding(_OPTIONAL_MOUNT, disk, empty, _mount_commands(survey, disk, empty))
 
 
 def newer_disk_finding(survey: Survey, survivor: NodeFacts) -> Finding | None:
     """Return a finding if a member runs without a disk that comes at boot, which may hold writes that the survivor lacks."""
     if any(survivor.open_keeps()):
         return None  # this was decided when the run began
-    for disk, nodes in _by_disk(survey.nodes, lambda data: data.unused_mount):
+    for disk, nodes in by_disk(survey.nodes, lambda data: data.unused_mount):
         if disk.at_boot:
-            return _disk_finding(_MAY_HOLD_NEWER_DATA, disk, nodes)
+            return disk_finding(_MAY_HOLD_NEWER_DATA, disk, nodes)
     return None
-
-
-def _by_disk(
-    nodes: Sequence[NodeFacts], disk_of: Callable[[DataDir], AbsentDisk | None]
-) -> Iterator[tuple[AbsentDisk, list[NodeFacts]]]:
-    """Group the hosts that have the same setting for a disk. Each group's disk has the latest write of the group."""
-    hosts: dict[AbsentDisk, list[NodeFacts]] = {}
-    writes: dict[AbsentDisk, int] = {}
-    for node in nodes:
-        disk = disk_of(node.data) if node.data is not None else None
-        if disk is None:
-            continue
-        setting = replace(disk, written=None, bypassed=False, attached=None)
-        hosts.setdefault(setting, []).append(node)
-        if disk.written is not None:
-            writes[setting] = max(disk.written, writes.get(setting, 0))
-    for setting, group in hosts.items():
-        yield replace(setting, written=writes.get(setting)), group
 
 
 def absent_disk_finding(survey: Survey, node: NodeFacts) -> Finding | None:
@@ -177,9 +143,9 @@ def absent_disk_finding(survey: Survey, node: NodeFacts) -> Finding | None:
 def _absent_disk_finding(survey: Survey, disk: AbsentDisk, nodes: Sequence[NodeFacts]) -> Finding:
     if disk.is_link:
         lines = on_hosts(survey.fleet, [(node.host, manual.make_directory(disk.path)) for node in nodes])
-        return _disk_finding(_DANGLING_LINK, disk, nodes, _in_turn(lines))
+        return disk_finding(_DANGLING_LINK, disk, nodes, _in_turn(lines))
     declared = NOT_MOUNTED if disk.written is None else _OTHER_FILES_BELOW
-    return _disk_finding(declared, disk, nodes, _mount_commands(survey, disk, nodes))
+    return disk_finding(declared, disk, nodes, _mount_commands(survey, disk, nodes))
 
 
 def _mount_commands(survey: Survey, disk: AbsentDisk, nodes: Sequence[NodeFacts]) -> str:
@@ -193,28 +159,6 @@ def _mount_commands(survey: Survey, disk: AbsentDisk, nodes: Sequence[NodeFacts]
 
 def _in_turn(lines: Sequence[str]) -> str:
     return joined(_(" and "), (formatted("`{}`", line) for line in lines))
-
-
-def _disk_finding(declared: FindingType, disk: AbsentDisk, nodes: Sequence[NodeFacts], commands: str = "") -> Finding:
-    revision = max(Replica.of(node).revision or 0 for node in nodes)
-    return declared.on(
-        nodes[0].name if len(nodes) == 1 else None,
-        path=disk.path,
-        source=disk.source,
-        hosts=", ".join(node.name for node in nodes),
-        written=iso(disk.written) if disk.written is not None else _("an unknown time"),
-        revision=_(" at revision {revision:,}", revision=revision) if revision else "",
-        device=_describe_device(nodes),
-        commands=commands,
-    )
-
-
-def _describe_device(nodes: Sequence[NodeFacts]) -> str:
-    """Return the clause on whether a mount can work, or "" if that is unknown."""
-    attached = {node.name: node.data.absent.attached for node in nodes if node.data and node.data.absent}
-    if detached := [name for name, is_attached in attached.items() if is_attached is False]:
-        return _(", and its device is missing on {hosts}", hosts=", ".join(detached))
-    return _(", but its device is attached") if attached and all(attached.values()) else ""
 
 
 PROBE_FAILED = FindingType(
@@ -239,12 +183,12 @@ def failed_probe_findings(survey: Survey) -> Iterator[Finding]:
             if problem is not None and problem.kind == UNREAD:
                 yield _FILES_UNREAD.on(node.name, problem=problem.message)
         for problem in node.unknown:
-            yield (_LOG_UNREAD if problem.kind == _LOG_UNKNOWN else PROBE_FAILED).on(node.name, problem=problem.message)
+            yield (_LOG_UNREAD if problem.kind == LOG_UNKNOWN else PROBE_FAILED).on(node.name, problem=problem.message)
 
 
 RULES: tuple[Rule, ...] = (
     absent_disk_findings,
-    _given_up_disk_findings,
+    given_up_disk_findings,
     _unused_mount_findings,
     program_findings,
     failed_probe_findings,

@@ -212,9 +212,9 @@ class TargetResolver:
         )
         command = found.one("proxycommand") if jump is None else None
         if command:
-            from fleetrecover.runtime import _passwords_in  # noqa: PLC0415 - rarely needed
+            from fleetrecover.runtime._definitions import passwords_in  # noqa: PLC0415 - rarely needed
 
-            remember(*_passwords_in(tokens.command(command)))  # its shell may quote it in an error
+            remember(*passwords_in(tokens.command(command)))  # its shell may quote it in an error
         timeout = self.fleet.ssh.connect_timeout
         if timeout == limits.CONNECT:
             timeout = max(_seconds(found.one("connecttimeout") or "") or timeout, limits.LEAST_SILENCE)

@@ -23,8 +23,7 @@ from fleetrecover.planning.methods.reseed import has_seeded_data, resume_stages
 from fleetrecover.planning.methods.reseed_preflight import Refusal, specify_reseed
 from fleetrecover.planning.methods.selection import method_of
 from fleetrecover.runtime.container_definitions import ContainerDefinitions
-from fleetrecover.steps import AddMember, AdoptSeed, Fence, Join, SeedData, StartOriginal
-from fleetrecover.steps import OpenRun as OpenStep
+from fleetrecover.steps import AddMember, AdoptSeed, Fence, Join, OpenRun as OpenStep, SeedData, StartOriginal
 from tests.fakes.nodes import FakeFleet, make_log
 from tests.fakes.recovery import BY_SIZE, RUN, all_steps, assert_whole, finish, interrupted_everywhere, planned
 from tests.planning.builders import run_stages

@@ -1,0 +1,72 @@
+"""The pieces of shell that find a static pod's engine, directories and containers."""
+
+from __future__ import annotations
+
+from fleetrecover.commands.shell import function, node_script
+
+MANIFESTS = "/etc/kubernetes/manifests"
+
+
+CRIO = "CRI-O"
+"""The name of that runtime in a listing."""
+
+
+DOCKER = "Docker"
+"""The name of that runtime in a listing."""
+
+
+DOCKER_PREFIX = "fleetrecover-pod-"
+"""Precedes a temporary container's name on Docker, where the operator may have a container called etcd, too."""
+
+
+THEIRS = 'labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
+
+
+_OF_CRIO = "--label io.kubernetes.container.name=etcd --label io.kubernetes.pod.namespace=kube-system"
+
+
+_OF_DOCKER = "--filter label=io.kubernetes.container.name=etcd --filter label=io.kubernetes.pod.namespace=kube-system"
+
+
+_DOCKER_PID = 'docker inspect --type container --format "{{.State.Pid}}"'
+
+
+CRICTL = "crictl --config /dev/null --runtime-endpoint unix:///run/crio/crio.sock --timeout 30s"
+
+
+_PID = 'inspect --output go-template --template "{{.info.pid}}"'
+
+
+SETTINGS = (
+    "/var/lib/kubelet/config.yaml /var/lib/kubelet/instance-config.yaml /etc/systemd/system/kubelet.service"
+    " /etc/systemd/system/kubelet.service.d/*.conf /etc/kubernetes/kubelet.env /var/lib/kubelet/kubeadm-flags.env"
+    " /etc/default/kubelet /etc/sysconfig/kubelet"
+)
+"""The files that configure a kubelet. A later one overrides an earlier one."""
+
+
+DETECT = node_script("pod-detect.sh", FR_SETTINGS=SETTINGS, FR_CRIO=CRIO, FR_DOCKER=DOCKER).rstrip()
+"""Sets `engine` to the kubelet's container runtime."""
+
+
+MEMBER = node_script("pod-member.sh").rstrip()
+
+
+DIRECTORIES = rf"""
+manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || manifests=
+manifests=${{manifests:-{MANIFESTS}}}
+manifests=${{manifests%/}}
+fenced_dir=$manifests.fleetrecover
+"""
+
+
+QUERIES = (
+    function("cri", f'{CRICTL} "$@"')
+    + function("crio_pid", f'cri {_PID} "$1"')
+    + function("docker_pid", f'{_DOCKER_PID} "$1"')
+    + function("crio_etcd_ids", f'cri ps "$@" --quiet {_OF_CRIO} | only_of_member cri inspect')
+    + function("docker_etcd_ids", f'docker ps "$@" --quiet --no-trunc {_OF_DOCKER} | only_of_member docker inspect')
+)
+
+
+ENGINE = f"{MEMBER}\n{DETECT}\n{QUERIES}" + node_script("pod-engine.sh", FR_PREFIX=DOCKER_PREFIX, FR_THEIRS=THEIRS)

@@ -1,0 +1,67 @@
+"""Findings about a disk that is not mounted, worded once for all the hosts that lack it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+
+from fleetrecover.cluster.replica import Replica
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
+from fleetrecover.facts import AbsentDisk, DataDir, NodeFacts, Survey
+from fleetrecover.language import N_, _
+from fleetrecover.util.timestamps import iso
+
+DISK_GIVEN_UP = FindingType(
+    "disk-given-up",
+    Severity.WARNING,
+    N_("--survivor gives up the disk for {path} on {hosts}. The next boot can mount it over etcd's data"),
+    N_("remove {path} from {source} on {hosts} before the next boot, and do not mount it"),
+    waits=True,
+)
+
+
+def given_up_disk_findings(survey: Survey) -> Iterator[Finding]:
+    """Yield the disks that a run gives up, and that are still set to come at boot."""
+    for disk, nodes in by_disk(survey.nodes, lambda data: data.unused_mount):
+        if disk.at_boot:
+            yield disk_finding(DISK_GIVEN_UP, disk, nodes)
+
+
+def by_disk(
+    nodes: Sequence[NodeFacts], disk_of: Callable[[DataDir], AbsentDisk | None]
+) -> Iterator[tuple[AbsentDisk, list[NodeFacts]]]:
+    """Group the hosts that have the same setting for a disk. Each group's disk has the latest write of the group."""
+    hosts: dict[AbsentDisk, list[NodeFacts]] = {}
+    writes: dict[AbsentDisk, int] = {}
+    for node in nodes:
+        disk = disk_of(node.data) if node.data is not None else None
+        if disk is None:
+            continue
+        setting = replace(disk, written=None, bypassed=False, attached=None)
+        hosts.setdefault(setting, []).append(node)
+        if disk.written is not None:
+            writes[setting] = max(disk.written, writes.get(setting, 0))
+    for setting, group in hosts.items():
+        yield replace(setting, written=writes.get(setting)), group
+
+
+def disk_finding(declared: FindingType, disk: AbsentDisk, nodes: Sequence[NodeFacts], commands: str = "") -> Finding:
+    revision = max(Replica.of(node).revision or 0 for node in nodes)
+    return declared.on(
+        nodes[0].name if len(nodes) == 1 else None,
+        path=disk.path,
+        source=disk.source,
+        hosts=", ".join(node.name for node in nodes),
+        written=iso(disk.written) if disk.written is not None else _("an unknown time"),
+        revision=_(" at revision {revision:,}", revision=revision) if revision else "",
+        device=_describe_device(nodes),
+        commands=commands,
+    )
+
+
+def _describe_device(nodes: Sequence[NodeFacts]) -> str:
+    """Return the clause on whether a mount can work, or "" if that is unknown."""
+    attached = {node.name: node.data.absent.attached for node in nodes if node.data and node.data.absent}
+    if detached := [name for name, is_attached in attached.items() if is_attached is False]:
+        return _(", and its device is missing on {hosts}", hosts=", ".join(detached))
+    return _(", but its device is attached") if attached and all(attached.values()) else ""

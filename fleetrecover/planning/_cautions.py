@@ -1,0 +1,37 @@
+"""Cautions about erased volumes and replaced definitions."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterable, Iterator
+
+from fleetrecover.cluster.objects import DEFINITIONS, name_of
+from fleetrecover.etcd.history import KeyHistory, KeyWrite
+from fleetrecover.language import _
+
+
+def erased_caution(volume: bytes) -> str:
+    return _(
+        "{volume} was erased when its claim was deleted, because it had the reclaim policy Delete. Its data is gone, also "
+        "if the claim is Bound. Restore the disk from a backup, or delete the claim and the volume and start with new ones",
+        volume=name_of(volume),
+    )
+
+
+def definition_cautions(
+    history: KeyHistory, versions: Iterable[tuple[KeyWrite, int]], wanted: Container[bytes]
+) -> Iterator[str]:
+    """Yield a warning for each definition among these versions that had resources at its moment which are not wanted."""
+    for write, moment in versions:
+        if not write.key.startswith(DEFINITIONS):
+            continue
+        plural, __, group = write.key.removeprefix(DEFINITIONS).partition(b".")
+        resources = history.under(b"/registry/%s/%s/" % (group, plural), moment)
+        if any(each.key not in wanted and not history.get(each.key) for each in resources):
+            yield _(
+                "{name} comes back without its resources. Repeat the command that left them out, or bring back their "
+                "row of `fleetrecover history`",
+                name=name_of(write.key),
+            )
+
+
+MAYBE_TOKEN = _("encrypted, so it may be a token")
