@@ -8,7 +8,7 @@ import sys
 
 from fleetrecover import _compat
 
-__version__ = "0.6.0"
+__version__ = "0.7.0"
 
 _compat.install()
 

@@ -79,7 +79,7 @@ SESSION_PAUSES = (0.02, 0.05, 0.1, 0.2, 0.4, 0.8)
 RECONNECT = Tries(attempts=100, total=300.0, first=1.0, longest=5.0)
 """Waiting for a host that is lost during a run, long enough for a reboot."""
 LOST_HOST = 30.0
-"""Replaces RECONNECT while the cluster takes no writes, if the run can safely continue without the host."""
+"""The same while the cluster takes no writes, if the run can safely continue without the host."""
 READ = Tries(attempts=3, total=60.0, first=0.5, longest=5.0)
 """A read from a node that was unreachable, or whose connection dropped."""
 LOOK = Tries(attempts=3, total=60.0, first=0.5, longest=2.0)

@@ -10,6 +10,7 @@ import re
 import shutil
 import subprocess
 import sys
+import tempfile
 import tomllib
 from collections.abc import Iterator
 from pathlib import Path
@@ -149,3 +150,17 @@ def test_the_wheel_is_complete_with_the_oldest_declared_versions(tmp_path):
     said(sys.executable, "-m", "pip", "--python", str(venv / "bin/python"), "install", "--no-compile", "pytest")
     shutil.copy(ROOT / "tests/remote/test_retry.py", tmp_path)
     assert " passed" in run("python", "-m", "pytest", "-q", "test_retry.py")
+
+
+def test_an_ordinary_account_installs_it_with_the_readmes_line(tmp_path: Path) -> None:
+    if os.geteuid() != 0 or subprocess.run(["/usr/bin/python3", "-c", "import ensurepip"], check=False).returncode:
+        pytest.skip("needs root, and Debian's python3-venv")
+    [line] = re.findall(r"(?m)^python3 -m venv [^#]*", (ROOT / "README.md").read_text())
+    with tempfile.TemporaryDirectory() as home:  # pytest's own directories are closed to other accounts
+        house, checkout = shutil.copytree(wheelhouse(tmp_path), f"{home}/wheels"), f"{home}/fleetrecover"
+        said("git", "-C", str(ROOT), "checkout-index", "--all", f"--prefix={checkout}/")
+        said("chown", "-R", "nobody", home)
+        env = {"PATH": "/usr/bin:/bin", "HOME": home, "PIP_NO_INDEX": "1", "PIP_FIND_LINKS": house}
+        argv = ["sh", "-c", f"{line} && fleetrecover --version"]
+        done = subprocess.run(argv, cwd=checkout, env=env, user="nobody", capture_output=True, text=True, check=False)
+    assert __version__ in done.stdout.splitlines()[-1], done.stderr

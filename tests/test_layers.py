@@ -3,8 +3,10 @@
 import ast
 import graphlib
 import re
+import tomllib
 from collections import defaultdict
 from functools import cache
+from importlib import metadata
 from pathlib import Path, PurePath
 
 import pytest
@@ -127,6 +129,27 @@ def test_a_name_with_an_underscore_stays_in_its_file():
 )
 def test_each_use_of_a_private_name_is_found(code, is_found):
     assert any(private_names_used(ast.parse(code))) is is_found
+
+
+def test_the_test_extra_has_every_library_that_a_test_file_imports():
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
+    wanted = [*project["dependencies"], *project["optional-dependencies"]["test"]]
+    installed = set()
+    while wanted:
+        name = re.sub(r"[-_.]+", "-", re.match(r"[\w.-]+", wanted.pop())[0]).lower()
+        if name not in installed:
+            installed.add(name)
+            wanted += [each for each in metadata.requires(name) or () if ";" not in each]
+    providers = metadata.packages_distributions()
+    imported = {
+        (alias.name if isinstance(node, ast.Import) else node.module).partition(".")[0]
+        for path in (ROOT / "tests").rglob("*.py")
+        for node in tree_of(path).body
+        if isinstance(node, ast.Import | ast.ImportFrom)
+        for alias in node.names
+    }
+    needed = {re.sub(r"[-_.]+", "-", each).lower() for name in imported for each in providers.get(name, ())[:1]}
+    assert needed - installed - {"fleetrecover"} == set()
 
 
 def test_our_own_code_uses_no_old_import_path():

@@ -16,7 +16,7 @@ def wheelhouse(place: Path) -> Path:
     house = place / "wheels"
     pinned = str(ROOT / "requirements-test.txt")
     argv = [sys.executable, "-m", "pip", "wheel", "--quiet", "--no-build-isolation", "--constraint", pinned]
-    subprocess.run([*argv, "--wheel-dir", str(house), str(ROOT), "pip"], check=True, cwd=place)
+    subprocess.run([*argv, "--wheel-dir", str(house), str(ROOT), "pip", "hatchling"], check=True, cwd=place)
     return house
 
 

@@ -117,11 +117,19 @@ etcd-user: at most 20.0 s, 8388608 bytes, exit codes 0
 id -u root >/dev/null || exit 1
 id -u 'it'"'"'s $HOME; a b' >/dev/null 2>&1 || echo missing
 
+=== leased_keys
+leased-keys: at most 62.097152 s, 8388608 bytes, exit codes 0
+shown: list the leased keys of /var/lib/etcd/member/snap/db with perl
+LC_ALL=C perl -e '… leased-keys.pl
+' -- /var/lib/etcd/member/snap/db 4096 32 67108864 2>/dev/null || true
+
 === listen
 peer-listen: at most 28.0 s, 8388608 bytes, exit codes 0
 command -v openssl >/dev/null && command -v timeout >/dev/null || exit 0
 timeout 8 openssl s_server -nocert -quiet -naccept 2 -accept 2380 </dev/null >/dev/null 2>&1
-echo "$?"
+code=$?
+[ "$code" != 1 ] || { timeout 8 openssl s_server -nocert -quiet -naccept 2 -accept 2380 -4 </dev/null >/dev/null 2>&1; code=$?; }
+echo "$code"
 
 === foreign_files
 foreign-files: at most 20.0 s, 8388608 bytes, exit codes 0
@@ -285,7 +293,8 @@ try() {
   if command -v bash >/dev/null && command -v timeout >/dev/null; then
     said=$(timeout 2 bash -c 'exec 3<>"/dev/tcp/$0/$1"' "$1" "$2" 2>&1)
     case $?:$said in 0:*) echo "$3 open" ;; 124:*) echo "$3 silent" ;;
-      *refused* | *unreachable*) echo "$3 refused" ;; *"No route"*) echo "$3 refused" ;;
+      *refused*) echo "$3 refused" ;; *"No route"*) echo "$3 refused" ;;
+      *"Host is unreachable"*) echo "$3 refused" ;; *unreachable*) echo "$3 refused" ;;
       *) echo "$3 unknown" ;; esac
   elif command -v nc >/dev/null; then
     if nc -z -w 2 "$1" "$2" >/dev/null 2>&1; then echo "$3 open"; else echo "$3 unknown"; fi

@@ -97,6 +97,7 @@ set -eu
 if [ ! -e "$manifests"/etcd.yaml ]; then
   remove_temporary etcd
   sed -i '/^ *fleetrecover.role: joining$/s/joining/member/' "$fenced_dir"/etcd.yaml
+  mkdir -p "$manifests"
   mv "$fenced_dir"/etcd.yaml "$manifests"/etcd.yaml
   rm -f "$fenced_dir"/etcd.log
   sync
@@ -460,7 +461,7 @@ fi
 run etcd: at most 210.0 s, 8388608 bytes, exit codes 0
 set -eu
 # the first 30 lines are those of fence
-mkdir -p "$fenced_dir"
+mkdir -p "$fenced_dir" "$manifests"
 target="$manifests"/etcd.yaml
 [ ! -e "$target" ] || exit 68
 { printf '«kind: Pod
