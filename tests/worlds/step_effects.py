@@ -218,6 +218,8 @@ def other_effects(world: World, host: Host, step: s.Step) -> Iterator[Effect]:
             yield partial(_remove_named, world, host, about.name, about.made_by, "")
         case "Preserve":
             yield partial(_create, world, host, about)
+        case "RestartHung":
+            yield partial(_restart, world, host, about.name)
         case "BeginUndo":
             yield partial(_mark, host, step.paths.run, undoing=True)
         case other:
@@ -544,6 +546,15 @@ def _promote(world: World, host: Host, step: s.Promote) -> None:
     if not ready:
         raise CommandFailed(step.leader, "etcdserver: can only promote a learner member which is in sync", exit_code=1)
     world.propose(leader, Entry(leader.disk.term, PROMOTE, mine.id, host.number))
+
+
+def _restart(world: World, host: Host, name: str) -> None:
+    container = host.named(name)
+    if container is None:
+        raise _failed(host, "restart: no such container")
+    if host.process is None or not host.process.serving:
+        world.stop(host, container.id)
+        world.start(host, container.id)
 
 
 def _policy(host: Host, name: str, policy: str) -> None:
