@@ -430,7 +430,7 @@ def test_a_member_that_a_recovery_removed_can_be_chosen_over_the_recovered_clust
     o.bring_back("n1", "n2")
     assert o[1].disk.member not in o[3].disk.roster().voters
     newest = o[1].disk.writes
-    assert "--survivor n1" in str(o.recover("n4").hints)
+    assert "--survivor n3" in str(o.recover("n4").hints)  # the advice keeps the running cluster
     assert o.recover("n4", survivor="n1").code == 10
     assert newest <= o[3].disk.writes
 

@@ -200,16 +200,18 @@ def reset_steps(ctx: PlanContext, node: NodeFacts, run_dir: RunDir | None, paths
         steps.append(KeepData(node.name, paths, data, part=discard_name(ctx, node)))
     proven = run_dir is not None and run_dir.reset and run_dir.proof is not None
     if not proven:
-        term = 0
+        isolated = _isolated_reset(ctx, node, node.log, spec, paths, data)
         # A copy that was booted but not verified may be half reset, so it is made again from the backup.
         if not (run_dir is not None and run_dir.work and not run_dir.booted):
             if not any(isinstance(step, KeepElsewhere) for step in steps):
                 need, reflink = copy_size(ctx, node)
                 first = "" if paths.wal else node.log.segments[0]  # a separate WAL directory is copied whole
                 steps.append(CopyData(node.name, paths, data, need, reflink, quarantine_names(ctx, node), first))
-            last, term = node.log.last, _raised_term(ctx)
+            last, term = node.log.last, isolated.term
             steps.append(RaiseCommit(node.name, paths, data, raise_commit(node.log, term), last.term, last.index))
-        steps.append(replace(_isolated_reset(ctx, node, node.log, spec, paths, data), term=term))
+        else:  # the term that an earlier attempt gave the copy is not known
+            isolated = replace(isolated, term=0)
+        steps.append(isolated)
     # An interruption right after the verification leaves the isolated container behind.
     steps.append(Adopt(node.name, paths, data, quarantine_names(ctx, node)))
     return steps
@@ -256,6 +258,7 @@ def _isolated_reset(
         bool(ctx.bump) and large and comparable,
         lists_keys,
         last=log.last.index,
+        term=_raised_term(ctx),
     )
 
 
