@@ -12,8 +12,8 @@ from dataclasses import replace
 from pathlib import Path
 
 from fleetrecover import bounds
-from fleetrecover.commands import probes
 from fleetrecover.commands._leases import leased_keys
+from fleetrecover.commands.base import Probe
 from fleetrecover.commands.salvage import file_part
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.etcd import snapshot
@@ -66,27 +66,32 @@ def _of_member(node: NodeFacts, transport: Transport) -> LeasedKeys:
     if node.pair is not None or node.db is None or node.log is None or not node.log_path:
         return LeasedKeys(problem=_("the data of {node} has to be assembled first", node=node.name))
     reader, path = NodeReader(node.host, transport), posixpath.join(node.log_path, "snap", "db")
-    found = reader.read(leased_keys(path, node.db.page_size, node.db.size))
+    on_host = leased_keys(path, node.db.page_size, node.db.size)
+    has_unapplied = (node.log.last_write or 0) > node.db.consistent_index
+    tails = [_wal_tail(node, node.log, size) for size in _WAL_TAILS] if has_unapplied else []
+    reader.foresee([on_host, *tails[:1]])
+    found = reader.read(on_host)
     if found is None and node.db.size > _COPIED:
         return LeasedKeys(problem=_("{node} has no perl that can read the database", node=node.name))
     if found is None:
         with scratch() as directory:
             fetch(node.host, transport, path, node.db.size, "", directory / "db")
             found = leased_keys_in(directory / "db")
-    if (node.log.last_write or 0) <= node.db.consistent_index:
+    if not has_unapplied:
         return found
-    return _with_unapplied(found, reader, node, node.log, node.db.consistent_index)
-
-
-def _with_unapplied(found: LeasedKeys, reader: NodeReader, node: NodeFacts, log: Log, applied: int) -> LeasedKeys:
-    """Add the keys of the WAL entries after the index `applied`, which the recovery keeps."""
-    files = reader.read(probes.member_files(node.log_path or "", node.log_wal or ""))
-    segment = {posixpath.basename(file.path): file.path for file in files}.get(log.tail.segment, "")
-    for size in _WAL_TAILS:
-        start = max(0, log.tail.offset - size) & ~7
-        data = reader.read(file_part(segment, start, log.tail.offset - start))
-        requests = [each for each in requests_in(log.tail.segment, data, log, log.last.index) if each.index > applied]
-        found = with_requests(found, requests)
-        if len(requests) == log.last.index - applied:
+    # The recovery keeps the entries that the database has not applied, and one of them may take a lock.
+    log, applied = node.log, node.db.consistent_index
+    for tail in tails:
+        requests = requests_in(log.tail.segment, reader.read(tail), log, log.last.index)
+        unapplied = [each for each in requests if each.index > applied]
+        found = with_requests(found, unapplied)
+        if len(unapplied) == log.last.index - applied:
             return found
     return replace(found, problem=_("{node} has not applied much of its WAL yet", node=node.name))
+
+
+def _wal_tail(node: NodeFacts, log: Log, size: int) -> Probe[bytes]:
+    """Read about `size` bytes from the end of the last segment. Records begin at multiples of 8."""
+    segment = posixpath.join(node.log_wal or f"{node.log_path}/wal", log.tail.segment)
+    start = max(0, log.tail.offset - size) & ~7
+    return file_part(segment, start, log.tail.offset - start)
