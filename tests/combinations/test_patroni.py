@@ -1,22 +1,29 @@
 """Real Patroni judges a recovery from a survivor that has missed a failover."""
 
+import os
+
 import pytest
 
+from fleetrecover.lab import Lab
 from tests.combinations.patroni import LEADER, TTL, Patroni, patroni_library, postgres_programs, until
-from tests.e2e.conftest import fleet, labs  # noqa: F401 - fixtures
+from tests.e2e.conftest import ELECTION, OWNER, process
+from tests.e2e.tool import Tool
 from tests.terminal import on_terminal
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 
 @pytest.fixture
-def shop(fleet):  # noqa: F811 - the fixture
+def shop(tmp_path):
     programs, library = postgres_programs(), patroni_library()
-    lab, tool = fleet(3, "3.5.16", runtime="systemd")
-    patroni = Patroni(lab, programs, library)
-    yield lab, tool, patroni
-    print(patroni.logs())
-    lab.power_off(*(host.name for host in lab.hosts if host.running))
+    lab = Lab.up(f"patroni-{os.getpid()}", etcd="3.5.16", runtime="systemd", election=ELECTION)
+    try:
+        (lab.directory / OWNER).write_text(process(os.getpid()))
+        patroni = Patroni(lab, programs, library)
+        yield lab, Tool(lab.inventory, tmp_path / "state"), patroni
+        print(patroni.logs())
+    finally:
+        lab.down()
 
 
 def test_one_primary_has_every_committed_row_if_the_earlier_lock_holder_is_stopped_as_advised(shop):
