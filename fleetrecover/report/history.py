@@ -460,12 +460,13 @@ def _print_remarks(out: Console, report: UndeleteReport, *, whole: bool) -> None
         most = _MISSING if obstacle in plan.missing else _NAMES
         names = _some([key_name(key) for key in keys], whole=whole, most=most)
         print_labelled(out, _("Left out"), [formatted("{}: {}", names, obstacle.reason)])
-    if replaceable := [_named(each) for each in plan.conflicts if not each.protected]:
-        _print_list(out, _("Not back"), [*replaceable, *_replace_advice(plan)])
     for conflict in plan.conflicts:
         if conflict.protected:
             print_labelled(out, _("Not back"), [formatted("{}: {}", _named(conflict), conflict.protected)])
             _print_steps(out, conflict.steps)
+    # Last, because that command covers none of the objects above, and its exit code says nothing about them.
+    if replaceable := [_named(each) for each in plan.conflicts if not each.protected]:
+        _print_list(out, _("Not back"), [*replaceable, *_replace_advice(plan)])
     if plan.kept:
         kept = [formatted("{} ({})", key_name(key), joined(", ", details)) for key, details in plan.kept.items()]
         line = _("the live values of {names}", names=_some(kept, whole=whole, most=_MISSING))
