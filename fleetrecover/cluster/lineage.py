@@ -231,7 +231,10 @@ def _shared_history(survey: Survey, run: str, data: KeptData) -> Replica | Compa
                 return Comparison(Order.UNKNOWN, reason=reason)
             # Writes made after the fork reuse the same revisions and indexes, and replace nothing that was lost there.
             revision, commit = min(revision, fork.revision), min(commit, fork.shared_index(data.terms) or commit)
-    if data.differs is not None and data.differs <= revision:  # a fork that no recorded reset explains
+    # A survivor that was cut off as the leader has its own writes at the revisions of the first lost ones.
+    lost_at = fork_that_lost(survey, run, data)
+    survivors_own = lost_at.last - lost_at.shared_index(data.terms) if lost_at else 0
+    if data.differs is not None and data.differs <= revision - survivors_own:  # a fork that no recorded reset explains
         return Comparison(
             Order.UNKNOWN,
             reason=_("the running cluster has a different write at revision {revision}", revision=data.differs),

@@ -456,6 +456,13 @@ def test_a_write_beyond_the_survivors_log_counts_whatever_the_commit_index_says(
     assert count(repaired(missed=((FIRST_RUN, RECORDED),), **backup)) == lead, "after the recovery was cleaned"
 
 
+def test_only_a_difference_among_the_survivors_own_last_writes_is_explained():
+    backup = {"written": 33, "term": 5, "terms": (TermRun(4, 1, 29), TermRun(5, 30, 33))}
+    record = finished_run_dir(FIRST_RUN, RECORDED)
+    assert count(repaired(record, differs=20, **backup)) == (0, 4)
+    assert "a different write at revision 19" in repaired(record, differs=19, **backup).unknown[0]
+
+
 def test_a_later_term_whose_writes_a_snapshot_hides_cannot_be_counted():
     found = repaired(finished_run_dir(FIRST_RUN, RECORDED), written=0, term=5, terms=(TermRun(5, 29, 29),))
     assert "had advanced without that member" in found.unknown[0]
