@@ -242,7 +242,9 @@ class World:
         parser.add_argument("--replace", action="store_true")
         parser.add_argument("--without-dependencies", action="store_true")
         typed = parser.parse_args(shlex.split(command))
-        wanted, *more = _wanted(typed.namespace, typed.object, typed.prefix, bool(typed.deletion), dated=bool(typed.at))
+        wanted, *more = _wanted(
+            typed.namespace, typed.object, typed.prefix, bool(typed.deletion), dated=bool(typed.at), backup=False
+        )
         options = UndeleteOptions(
             wanted,
             at=Moment(typed.at) if typed.at else None,
