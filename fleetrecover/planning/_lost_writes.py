@@ -162,20 +162,23 @@ def _key_lines(lost: LostWrites) -> list[str]:
 
 def way_to_undelete(lost: LostWrites) -> str:
     """Return the advice for a backup; empty if the cluster lacks nothing of it. It names no key, since a journal stores it."""
-    fields = {"run": short_id(lost.run), "backup": lost.source, "undelete": Rerun(("undelete", "--from", lost.source))}
+    run, undelete = short_id(lost.run), Rerun(("undelete", "--from", lost.source))
     if lost.problem:
-        return _("The writes that run {run} could not recover are in the backup {backup}", **fields)
+        return _("The writes that run {run} could not recover are in the backup {backup}", run=run, backup=lost.source)
     if lost.missing:
         return ngettext(
             "To bring back the key that run {run} could not recover: `{undelete}`",
             "To bring back the {count:,} keys that run {run} could not recover: `{undelete}`",
             len(lost.missing),
             count=len(lost.missing),
-            **fields,
+            run=run,
+            undelete=undelete,
         )
     if lost.changed or lost.deleted:
         return _(
-            "The writes that run {run} could not recover changed or deleted keys. To list those: `{undelete}`", **fields
+            "The writes that run {run} could not recover changed or deleted keys. To list those: `{undelete}`",
+            run=run,
+            undelete=undelete,
         )
     return ""
 

@@ -16,8 +16,7 @@ from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar
 
 from fleetrecover import limits
 from fleetrecover.errors import InputError
-from fleetrecover.remote import sockets
-from fleetrecover.remote._connecting import connect_to
+from fleetrecover.remote import _connecting, sockets
 
 if TYPE_CHECKING:
     from fleetrecover.model import Host
@@ -97,7 +96,7 @@ def _unnamed(target: Target) -> Target:
 
 def _connect(target: Target, attempt: Future[sockets.QuickSocket]) -> None:
     try:
-        attempt.set_result(connect_to(target))
+        attempt.set_result(_connecting.connect_to(target))
     except Exception as error:
         attempt.set_exception(error)
 

@@ -15,8 +15,7 @@ from fleetrecover.commands.login_shell import LoginShell
 from fleetrecover.errors import FleetRecoverError, SudoFailed
 from fleetrecover.language import _
 from fleetrecover.model import Command, Fleet, Host, Result
-from fleetrecover.remote import failures, sockets
-from fleetrecover.remote._connecting import connect_to
+from fleetrecover.remote import _connecting, failures, sockets
 from fleetrecover.remote.bulk import SMALL, RelayPipe
 from fleetrecover.remote.config.settings import Target, TargetResolver
 from fleetrecover.remote.conversation import Progress
@@ -153,7 +152,7 @@ class Carrier(ABC):
             elif target.proxy_command is not None:
                 sock = sockets.ProxySocket(target.proxy_command)
             else:
-                sock = connect_to(target)
+                sock = _connecting.connect_to(target)
             with closing(sock):
                 # The pipes of a command are there before it has connected.
                 if not accepts and not isinstance(sock, sockets.ProxySocket) and is_alive(target, Reach.PORT):

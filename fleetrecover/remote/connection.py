@@ -28,8 +28,7 @@ from fleetrecover.commands.login_shell import SUDO_WITH_PASSWORD, LoginShell
 from fleetrecover.errors import HostKeyProblem, LoginFailed, RemoteError, SudoFailed
 from fleetrecover.language import _
 from fleetrecover.model import Command, Fleet, Host, Result
-from fleetrecover.remote import _handover, failures, sockets
-from fleetrecover.remote._connecting import connect_to
+from fleetrecover.remote import _connecting, _handover, failures, sockets
 from fleetrecover.remote._greeting import turned_away
 from fleetrecover.remote.askpass import Askpass, answering
 from fleetrecover.remote.bulk import CONNECTION_LOST, BulkUnavailable, client_argv
@@ -578,7 +577,7 @@ class _Link:
         target = self.target
         if target.proxy_command is None:
             early, self._early = self._early, None
-            return connect_to(target) if early is None else early.result()
+            return _connecting.connect_to(target) if early is None else early.result()
         with answering(target, dialogue) as askpass:
             sock = sockets.ProxySocket(target.proxy_command, askpass.environment if askpass else None)
             if askpass is not None:

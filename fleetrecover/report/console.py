@@ -342,7 +342,6 @@ def print_report(out: Console, report: RecoveryReport, *, whole: bool = False) -
         print_verification(out, report.judgement, whole=whole, dead=report.dead)
     # `clean` refuses until every host is a member.
     print_follow_up(out, report.run, backups=report.outcome == "recovered" and report.keeps and not report.left_out)
-    out.print()
     prose(out, _result(report), then="  ", style="bold")
     if whole:
         print_times(out, report.seconds_to_writable, report.seconds_to_whole)

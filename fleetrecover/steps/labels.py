@@ -52,8 +52,9 @@ def waits(name: str) -> bool:
 def headline(step: s.Step, fleet: Fleet) -> tuple[str, s.Explained]:
     """Return a step's headline for a plan, and its full description."""
     explained, name = step.explain(runtime_of(fleet, step.node)), step.words
-    says_it = explained.title.startswith(name) or f" to {name} " in explained.title
-    return (explained.title if says_it else formatted("{}: {}", name, explained.title)), explained
+    return (
+        explained.title if explained.title.startswith(name) else formatted("{}: {}", name, explained.title)
+    ), explained
 
 
 def limit_of(step: s.Step, fleet: Fleet) -> float | None:

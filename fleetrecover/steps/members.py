@@ -194,7 +194,7 @@ class Join(Step):
         )
         diff = ("exchanged:", *self.replacements) if self.replacements else ()
         return Explained(
-            _("start {name} with no data, to join as {member_name}", name=self.name, member_name=self.member_name),
+            _("start {name} with no data, as the member {member_name}", name=self.name, member_name=self.member_name),
             (
                 *(_("create the empty WAL directory {wal}", wal=self.paths.wal) for __ in self.paths.wal[:1]),
                 *(action.command.display for action in self.completion),

@@ -71,7 +71,9 @@ class ProofKind(StrEnum):
     BEST = "best-available"
 
 
-CONDITION = _("unless a disk, read or not, ignores fsync or was rolled back, refilled or reset by force")
+CONDITION = _(
+    "unless a disk, read or not, ignores fsync, is an older copy, was refilled after a wipe or reset by force"
+)
 """The assumption behind COMPLETE. A violation may leave no trace on any disk."""
 
 

@@ -204,7 +204,7 @@ def test_a_run_id_with_an_out_of_range_date_does_not_prevent_a_new_run(name: str
     assert new_run(survey(node(1, log(1, [(1, 3)]), keeps=keeps))).startswith("r30000101T000001Z-")
 
 
-@pytest.mark.parametrize(("origin", "code"), [("ops@10.0.0.2", 12), ("10.0.0.2:2222", 3), ("10.0.0.9", 3)])
+@pytest.mark.parametrize(("origin", "code"), [("10.0.0.2", 12), ("10.0.0.2:2222", 3), ("10.0.0.9", 3)])
 def test_recover_from_uses_an_inventory_that_lists_the_host_and_refuses_another(run, tmp_path, origin, code) -> None:
     ended, _, err = run(*NOBODY, "recover", "--from", origin)
     assert (ended, "hosts.toml" in err, (tmp_path / "hosts.toml").read_text()) == (code, True, INVENTORY)

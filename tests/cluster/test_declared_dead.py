@@ -74,7 +74,7 @@ def test_the_refusal_says_if_the_dead_host_has_the_only_wal_or_is_healthy() -> N
 
 
 def test_a_hosts_address_counts_as_its_name() -> None:
-    found = survey(node(1, log([(2, 5)])), away(2, "unreachable"))
+    found = survey(node(1, log(1, [(2, 5)])), away(2, "unreachable"))
     typed = frozenset({found.node("etcd2").host.address, "10.9.9.9"})
     assert resolved(found, RecoverOptions(typed)).dead == {"etcd2", "10.9.9.9"}
 

@@ -11,8 +11,7 @@ from fleetrecover.cli import root
 from fleetrecover.commands.probes import parse_proof
 from fleetrecover.etcd.wal import Bookmark
 from fleetrecover.inventory.loader import load_fleet
-from fleetrecover.remote import open_transport, sockets
-from fleetrecover.remote._connecting import connect_to
+from fleetrecover.remote import _connecting, open_transport
 from fleetrecover.survey.verify import verify, whole_fleet
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
@@ -53,13 +52,13 @@ def test_recover_from_connects_to_the_peers_before_it_reads_the_wal_and_reads_th
     lab, _ = fleet(3, "3.4.23")
     lab.client().fill("/bulk/", 4000, 10_000)
     _, survivor = lose_most(lab)
-    events, connect, finish = [], connect_to, Bookmark._finish
+    events, connect, finish = [], _connecting.connect_to, Bookmark._finish
 
     def read(bookmark, reader, needed, fetch):
         events.append("rest of the WAL" if reader.names else "whole WAL")
         return finish(bookmark, reader, needed, fetch)
 
-    monkeypatch.setattr(sockets, "_connect_to", lambda target: events.append("connect") or connect(target))
+    monkeypatch.setattr(_connecting, "connect_to", lambda target: events.append("connect") or connect(target))
     monkeypatch.setattr(Bookmark, "_finish", read)
     monkeypatch.setattr(limits, "FRESH", 600)
     monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path))

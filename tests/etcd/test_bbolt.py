@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 import pytest
 
 from fleetrecover.errors import FormatError
-from fleetrecover.etcd import bbolt, snapshot
+from fleetrecover.etcd import _pages, bbolt, snapshot
 from fleetrecover.etcd._writes import count_existing_keys
 from tests.etcd.writers import DbWriter, bytes_field, etcd_db, revision, varint_field
 
@@ -74,7 +74,7 @@ def test_of_large_values_only_the_last_ones_are_read(monkeypatch: pytest.MonkeyP
     rows = {revision(n): b"x" * 20_000 for n in range(2, 12)}
     data = DbWriter().build({b"key": rows, b"meta": {}})
     assert len(bbolt.drive(bbolt.writes_plan("db"), Recorder(data))) == 10
-    monkeypatch.setattr(bbolt, "MAX_NODE", 3 * 4 * 4096)  # four pages behind the first one of each
+    monkeypatch.setattr(_pages, "MAX_NODE", 3 * 4 * 4096)  # four pages behind the first one of each
     assert [*bbolt.drive(bbolt.writes_plan("db"), Recorder(data))] == [revision(n) for n in (9, 10, 11)]
 
 
@@ -109,9 +109,9 @@ def test_the_tree_depth_limit_is_exact(monkeypatch: pytest.MonkeyPatch) -> None:
         "the last writes": lambda: max(bbolt.drive(bbolt.writes_plan("db"), Recorder(data))),
         "all keys": lambda: len(list(dict(bbolt.walk_buckets(Recorder(data)))[b"key"])),
     }
-    monkeypatch.setattr(bbolt, "MAX_DEPTH", levels)
+    monkeypatch.setattr(_pages, "MAX_DEPTH", levels)
     assert [read() for read in reads.values()] == [101, revision(101), 100]
-    monkeypatch.setattr(bbolt, "MAX_DEPTH", levels - 1)
+    monkeypatch.setattr(_pages, "MAX_DEPTH", levels - 1)
     for read in reads.values():
         with pytest.raises(FormatError, match=f"more than {levels - 1} levels deep"):
             read()
@@ -125,18 +125,18 @@ def test_an_oversized_metadata_bucket_is_refused(monkeypatch: pytest.MonkeyPatch
     [leaves] = struct.unpack_from("<H", branch, 10)
     for limit, most, said in (("MAX_PAGES", leaves + 1, "pages"), ("MAX_NODE", leaves * 4096, "bytes")):
         with monkeypatch.context() as patch:
-            patch.setattr(bbolt, limit, most)
+            patch.setattr(_pages, limit, most)
             assert len(bbolt.read_facts(Recorder(data)).removed) == 499
-            patch.setattr(bbolt, limit, most - 1)
+            patch.setattr(_pages, limit, most - 1)
             with pytest.raises(FormatError, match=f"more than {most - 1} {said} that should be small"):
                 bbolt.read_facts(Recorder(data))
 
 
 def test_excessive_or_truncated_overflow_pages_are_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     data = DbWriter().build({b"key": {revision(9): b"x" * 30_000}, b"meta": {}})
-    monkeypatch.setattr(bbolt, "MAX_NODE", 7 * 4096)
+    monkeypatch.setattr(_pages, "MAX_NODE", 7 * 4096)
     assert bbolt.read_facts(Recorder(data)).revision == 9
-    monkeypatch.setattr(bbolt, "MAX_NODE", 7 * 4096 - 1)
+    monkeypatch.setattr(_pages, "MAX_NODE", 7 * 4096 - 1)
     with pytest.raises(FormatError, match="claims 7 overflow pages"):
         bbolt.read_facts(Recorder(data))
     monkeypatch.undo()

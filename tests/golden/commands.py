@@ -217,6 +217,8 @@ def _evidence() -> Iterator[Made]:
     yield "missing_user", _hosts.missing_user(service)
     yield "leased_keys", _leases.leased_keys("/var/lib/etcd/member/snap/db", 4096, 1 << 20)
     yield "listen", _peer_port.listen(2380, 2)
+    peer_files = evidence.CertificateFiles("/peer.pem", "/peer-key.pem", "/ca.pem")
+    yield "is_other_cluster", _peer_port.is_other_cluster("10.0.0.2", 2380, peer_files, {1})
     yield "foreign_files", symptoms.foreign_files("etcd", [SHELL_ODD], ["/key.pem"])
     for odd, wal in (("", ""), (" wal apart", "/fast/wal")):
         yield f"kept_files{odd}", evidence.kept_files("/d/member", wal)

@@ -90,7 +90,8 @@ def options_of(*words: str) -> set[str]:
     command: Any = typer.main.get_command(root.app)
     options = {name for each in command.params for name in each.opts}
     for word in words:
-        command = command.commands.get(word, command) if hasattr(command, "commands") else command
+        if hasattr(command, "get_command"):
+            command = command.get_command(typer.Context(command), word)
     return options | {name for each in command.params for name in each.opts}
 
 

@@ -8,8 +8,7 @@ import pytest
 
 from fleetrecover import limits
 from fleetrecover.model import Command
-from fleetrecover.remote import open_transport, sockets
-from fleetrecover.remote._connecting import connect_to
+from fleetrecover.remote import _connecting, open_transport
 from fleetrecover.remote._handover import handing_over
 
 pytestmark = pytest.mark.lab
@@ -18,8 +17,8 @@ pytestmark = pytest.mark.lab
 @pytest.fixture
 def attempts(monkeypatch):
     """The labels of the servers for which a TCP connection was begun. An early one has none."""
-    begun, connect = [], connect_to
-    monkeypatch.setattr(sockets, "_connect_to", lambda target: begun.append(target.label) or connect(target))
+    begun, connect = [], _connecting.connect_to
+    monkeypatch.setattr(_connecting, "connect_to", lambda target: begun.append(target.label) or connect(target))
     return begun
 
 
@@ -47,7 +46,7 @@ def test_a_host_that_refused_the_early_connection_is_tried_again(sshd, monkeypat
 
     with handing_over() as handover:
         with monkeypatch.context() as patch:
-            patch.setattr(sockets, "_connect_to", refuse)
+            patch.setattr(_connecting, "connect_to", refuse)
             connect_early(handover, sshd.fleet())
             [attempt] = handover._early.values()
             assert isinstance(attempt.exception(), ConnectionRefusedError)

@@ -178,7 +178,7 @@ def test_the_summary_gives_survivor_data_loss_and_revision() -> None:
     found = told(WHOLE)
     assert found["survivor"] == "etcd1: its log is the longest"
     assert found["what may be lost"].startswith("nothing: provably complete")
-    assert "none, even if unread, is an older copy, was refilled after a wipe" in found["what may be lost"]
+    assert "read or not, ignores fsync, is an older copy, was refilled after a wipe" in found["what may be lost"]
     assert "writable again at 2026-01-01 00:00:20 UTC, 20 s later" in found["downtime"]
     assert (found["revision"], found["content"]) == ("61, before 61", "the same on all members, by its hash")
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.commands import _hosts, _stops, pods
+from fleetrecover.commands import _hosts, _stops
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.model import Fleet, Host, Result
 from fleetrecover.survey.collect import take_survey
@@ -109,7 +109,7 @@ def test_systemd_tells_an_exit_from_a_kill(shell, journal, ended, tmp_path):
 @pytest.mark.parametrize(("sandboxes", "systemd"), [("a1 b2", "false"), ("a1", "true")])
 def test_a_replaced_sandbox_and_differing_cgroup_drivers_are_read(shell, sandboxes, systemd, tmp_path, monkeypatch):
     (config := tmp_path / "config.yaml").write_text("# cgroupDriver: cgroupfs\ncgroupDriver: systemd\n")
-    monkeypatch.setattr(pods, "_SETTINGS", str(config))
+    monkeypatch.setattr(_stops, "SETTINGS", str(config))
     info = '"io.kubernetes.pod.uid": "77",'
     program(
         tmp_path,

@@ -13,7 +13,7 @@ from fleetrecover.docker.spec import ContainerSpec, ImageConfig
 from fleetrecover.errors import FormatError
 from fleetrecover.lab.pki import NOT_AFTER, Authority
 from fleetrecover.planning.certificates import _key_owner
-from fleetrecover.survey._rke_state import _certificates, _why_unfit
+from fleetrecover.survey._rke_state import _state_in, _why_unfit
 from fleetrecover.survey.prerequisites import _key_digest, _may_be_copied
 from tests.fakes.surveys import node, survey
 
@@ -78,7 +78,7 @@ def test_a_key_is_roots_unless_etcd_has_a_user(spec: ContainerSpec, directory: s
 )
 def test_a_stored_certificate_counts_only_if_it_fits(there: CertificateBytes, at: datetime, why: str) -> None:
     host = replace(HOST, certificates=(read_certificate(there, at),))
-    told = _why_unfit(survey(host), host)
+    told = _why_unfit(survey(host), host, "the state")
     assert told.endswith(why) and bool(told) == bool(why)
 
 
@@ -88,8 +88,8 @@ def test_a_stored_ca_that_other_hosts_do_not_trust_is_stale() -> None:
         read = read_certificate(found(pair.certificate, pair.key, ca.certificate), datetime.now(UTC))
         return replace(node(number), certificates=(read,))
 
-    assert not _why_unfit(survey(trusting(1, CA), HOST), trusting(3, CA))
-    assert "is stale" in _why_unfit(survey(trusting(1, Authority()), HOST), trusting(3, CA))
+    assert not _why_unfit(survey(trusting(1, CA), HOST), trusting(3, CA), "the state")
+    assert "is stale" in _why_unfit(survey(trusting(1, Authority()), HOST), trusting(3, CA), "the state")
 
 
 @pytest.mark.parametrize(
@@ -97,4 +97,4 @@ def test_a_stored_ca_that_other_hosts_do_not_trust_is_stale() -> None:
 )
 def test_a_state_that_cannot_be_read_has_a_reason(value: bytes, why: str) -> None:
     with pytest.raises(FormatError, match=why):
-        _certificates(value)
+        _state_in(value)

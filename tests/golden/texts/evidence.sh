@@ -131,6 +131,10 @@ code=$?
 [ "$code" != 1 ] || { timeout 8 openssl s_server -nocert -quiet -naccept 2 -accept 2380 -4 </dev/null >/dev/null 2>&1; code=$?; }
 echo "$code"
 
+=== is_other_cluster
+peer-cluster: at most 12.0 s, 8388608 bytes, exit codes 0
+printf 'GET /members HTTP/1.0\r\n\r\n' | timeout 2 openssl s_client -quiet -connect 10.0.0.2:2380 -cert /peer.pem -key /peer-key.pem -CAfile /ca.pem -verify_return_error 2>&1 | head -c 4000
+
 === foreign_files
 foreign-files: at most 20.0 s, 8388608 bytes, exit codes 0
 foreign() { [ -z "$(find -H "$@" ! -user etcd ! -perm -g+w -print | head -n 1)" ] || printf '%s\n' "$1"; }
