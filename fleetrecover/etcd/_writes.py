@@ -8,25 +8,9 @@ from dataclasses import dataclass
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import protobuf
 from fleetrecover.etcd._pages import (
-    BRANCH as BRANCH,
-    LEAF as LEAF,
-    MAGIC as MAGIC,
-    MAX_DEPTH as MAX_DEPTH,
-    MAX_NODE as MAX_NODE,
-    MAX_PAGES as MAX_PAGES,
-    META as META,
-    PAGE_SIZES as PAGE_SIZES,
-    VERSION as VERSION,
-    MetaPage as MetaPage,
-    Plan as Plan,
-    Ranges as Ranges,
-    ReadPages as ReadPages,
-    T as T,
+    ReadPages,
     count_key_rows,
-    drive as drive,
-    fnv64a as fnv64a,
-    parse_meta as parse_meta,
-    read_meta as read_meta,
+    drive,
     rows_plan,
 )
 from fleetrecover.etcd.bbolt import key_revisions

@@ -316,7 +316,7 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
         if any(is_encrypted(write.key, self.history.keys.value(write)) for write in vanished):
             hint = _(
                 "Kubernetes deletes an encrypted object whose owner or ServiceAccount is gone or was made again, so create "
-                "that one anew. If an operator or GitOps tool deleted it, stop that and run the same command again"
+                "a new one. If an operator or GitOps tool deleted it, stop that and run the same command again"
             )
         elif result.vanished:
             hint = _("stop any operator or GitOps tool that deletes them, then run the same command again")

@@ -116,6 +116,17 @@ def test_a_run_left_open_by_the_previous_release_is_resumed(data: Path) -> None:
 
 
 @pytest.mark.long
+def test_a_run_of_0_7_0_has_the_end_of_the_survivors_log(data: Path) -> None:
+    run = data.with_name("etcd.fleetrecover") / RUN
+    assert (keep_of(data).proof.last, keep_of(data).pin.missed) == (0, ())
+    proof = json.loads((run / "proof.json").read_text()) | {"last": 14}
+    pin = json.loads((run / "run.json").read_text()) | {"tool": "fleetrecover 0.7.0", "missed": [["r1", proof]]}
+    (run / "proof.json").write_text(json.dumps(proof))
+    (run / "run.json").write_text(json.dumps(pin))
+    found = keep_of(data)
+    assert (found.proof.last, found.pin.missed) == (14, (("r1", found.proof),))
+
+
 def test_a_run_of_the_previous_release_is_undone(data: Path) -> None:
     seen = look_at_kept(survey(data), LocalShell(), RUN)  # type: ignore[arg-type]
     [original] = seen.node("n1").keep(RUN).kept or ()  # type: ignore[union-attr]
