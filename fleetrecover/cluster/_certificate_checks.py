@@ -31,5 +31,6 @@ def names_host(certificate: Certificate, node: NodeFacts) -> bool:
 
 
 def is_usable(found: Certificate) -> bool:
+    """Return whether etcd could run with a certificate, its key and its CA."""
     is_mismatched = found.key_matches is False or found.ca_matches is False
     return not (found.faults or found.problem or found.expired or is_mismatched)

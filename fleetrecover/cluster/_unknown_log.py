@@ -9,4 +9,5 @@ LOG_UNKNOWN = "recent-log"
 
 
 def has_unknown_log(node: NodeFacts) -> bool:
+    """Return whether the node's recent log could not be read."""
     return any(problem.kind == LOG_UNKNOWN for problem in node.unknown)

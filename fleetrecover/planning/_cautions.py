@@ -10,6 +10,7 @@ from fleetrecover.language import _
 
 
 def erased_caution(volume: bytes) -> str:
+    """Return the warning for a volume whose data went with its claim."""
     return _(
         "{volume} was erased when its claim was deleted, because it had the reclaim policy Delete. Its data is gone, also "
         "if the claim is Bound. Restore the disk from a backup, or delete the claim and the volume and start with new ones",

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from fleetrecover.remote.sockets import QuickSocket, connect
+
 if TYPE_CHECKING:
     from fleetrecover.remote.config.settings import Target
-from fleetrecover.remote.sockets import QuickSocket, connect
 
 
 def connect_to(target: Target) -> QuickSocket:

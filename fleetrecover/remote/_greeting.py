@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import re
 
-from fleetrecover.errors import (
-    Unreachable,
-)
+from fleetrecover.errors import Unreachable
 from fleetrecover.language import _
 from fleetrecover.remote.config.settings import Target
 
