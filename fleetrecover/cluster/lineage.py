@@ -324,6 +324,11 @@ class ForkPoint:
         is_later = self.run > run or (self.run == run and not _left_by_join(data))
         return self.stands and (is_later or has_old_term or has_old_revision)
 
+    def repeats(self, earlier: ForkPoint) -> bool:
+        """Return whether this reset started from the same log as an earlier one, whose cluster never had a leader."""
+        is_same_log = bool(self.last) and (self.ended, self.last) == (earlier.ended, earlier.last)
+        return self.stands and earlier.run < self.run and is_same_log
+
     def lacks(self, term: int | None) -> bool:
         """Return whether a write in that term is missing from the reset, because it came after the survivor's last term."""
         return bool(self.ended) and term is not None and term > self.ended
@@ -366,13 +371,17 @@ def _fork_point(run: str, proof: Proof, *, stands: bool, began: float | None) ->
 
 
 def _forks_for(survey: Survey, run: str, cluster: int | None) -> tuple[ForkPoint, ...]:
-    """Return `fork_points`, and those that only this run's manifest still has, because their own run was cleaned."""
+    """Return `fork_points`, and those that only this run's manifest still has, because their own run was cleaned.
+
+    One that the run has repeated is left out: the run's own record says the same of its backups, and is cleaned with them.
+    """
     found = {fork.run: fork for fork in fork_points(survey, cluster)}
     for manifest in run_of(survey, run).manifests:
         for earlier, proof in manifest.missed:
             if proof.cluster_id == cluster:
                 found.setdefault(earlier, _fork_point(earlier, proof, stands=True, began=None))
-    return tuple(found[each] for each in sorted(found))
+    own = found.get(run)
+    return tuple(found[each] for each in sorted(found) if own is None or not own.repeats(found[each]))
 
 
 def unrecorded_resets(survey: Survey) -> frozenset[str]:
@@ -450,7 +459,7 @@ def rebootstrapped_since(survey: Survey) -> str | None:
         # A later recovery raises the term again. Its survivor's last term shows what the term was before, unless both
         # runs started from the same position: then no leader was elected between them.
         since = [x for x in standing if x.run > each.run and (x.ended, x.revision) != (each.ended, each.revision)]
-        lowest = min([term, *(later.ended for later in since if later.ended)])
+        lowest = min([term, *(later.ended for later in since if later.ended and not later.repeats(each))])
         if max(each.term, each.ended) > lowest or each.revision > revision:
             return each.run
     return None

@@ -456,6 +456,19 @@ def test_a_write_beyond_the_survivors_log_counts_whatever_the_commit_index_says(
     assert count(repaired(missed=((FIRST_RUN, RECORDED),), **backup)) == lead, "after the recovery was cleaned"
 
 
+@pytest.mark.parametrize("bump", [0, 10**9])
+@pytest.mark.parametrize(("written", "entries"), [(30, 0), (31, 1)])
+def test_a_rebuild_from_data_that_never_had_a_leader_vouches_for_its_own_backups(bump, written, entries):
+    """The first run's members lost their quorum before an election, so the second started from the same log."""
+    first, revision = replace(RECORDED, bump=bump), RECORDED.revision + bump
+    second = finished_run_dir(SECOND_RUN, replace(RECORDED, revision=revision))
+    backup = data(revision=revision, applied=30, commit=30, written=written, unmatched=2)
+    cluster = serves(found=log(1, [(4, 30), (NEW_TERM, 170)]))
+    cluster = replace(cluster, status=replace(cluster.status, revision=revision + 100))
+    found = beyond(backup, finished_run_dir(FIRST_RUN, first), run=SECOND_RUN, mine=second, by=cluster)
+    assert (count(found), found.unknown) == ((0, entries), ())
+
+
 def test_only_a_difference_among_the_survivors_own_last_writes_is_explained():
     backup = {"written": 33, "term": 5, "terms": (TermRun(4, 1, 29), TermRun(5, 30, 33))}
     record = finished_run_dir(FIRST_RUN, RECORDED)
