@@ -59,7 +59,7 @@ def ahead_of_serving(survey: Survey, run: str, *, originals_only: bool = False) 
     unknown: list[str] = []
     v2_hosts: list[str] = []
     for node, data in backups_of(survey, run):
-        if originals_only and not is_original(data):
+        if (originals_only and not is_original(data)) or _is_unused_seed(survey, run, data):
             continue
         found = _compare_backup(survey, run, data)
         # Only a restore leads to another cluster id, and etcd's snapshot has no v2 store.
@@ -76,6 +76,14 @@ def ahead_of_serving(survey: Survey, run: str, *, originals_only: bool = False) 
     if any(manifest.unverified for manifest in run_of(survey, run).manifests) and backups_of(survey, run):
         unknown.append(_("run {run} recovered from a database that could not be verified", run=run))
     return replace(best, unknown=tuple(unknown), v2_hosts=tuple(dict.fromkeys(v2_hosts)))
+
+
+def _is_unused_seed(survey: Survey, run: str, data: KeptData) -> bool:
+    """Return whether a backup is the run's own raised copy, on a host that failed before it got any entry of the new term."""
+    own = next((fork for fork in fork_points(survey, data.cluster_id) if fork.run == run and fork.stands), None)
+    if own is None or not own.bump or not _left_by_join(data):
+        return False
+    return (data.revision or 0) >= own.revision + own.bump and 0 < (data.term or 0) < own.term
 
 
 def _compare_backup(survey: Survey, run: str, data: KeptData) -> Comparison:

@@ -469,6 +469,15 @@ def test_a_rebuild_from_data_that_never_had_a_leader_vouches_for_its_own_backups
     assert (count(found), found.unknown) == ((0, entries), ())
 
 
+@pytest.mark.parametrize(("raised_by", "is_known"), [(10**9, True), (0, False)])
+def test_the_raised_copy_of_a_host_that_failed_to_start_is_no_loss(raised_by, is_known):
+    """The boot that raised the revision has left a term between the survivor's and the new cluster's."""
+    own = finished_run_dir(FIRST_RUN, replace(RECORDED, bump=10**9))
+    copy = data("discarded-1", revision=20 + raised_by, written=0, term=1_000_004, unmatched=2)
+    found = beyond(copy, mine=own, by=serves(revision=10**9 + 100))
+    assert (found.count, not found.unknown) == (0, is_known)
+
+
 def test_only_a_difference_among_the_survivors_own_last_writes_is_explained():
     backup = {"written": 33, "term": 5, "terms": (TermRun(4, 1, 29), TermRun(5, 30, 33))}
     record = finished_run_dir(FIRST_RUN, RECORDED)
