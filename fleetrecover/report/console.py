@@ -554,7 +554,7 @@ def _print_session(out: Console, session: Session) -> None:
             stage = act.stage
             out.print(f"  [bold]{escaped(act.stage)}[/]")
         sign = ("✓", "green") if act.ended and act.error is None else ("✗", "red")
-        took = "" if act.seconds is None else formatted(" ({:.1f} s)", act.seconds)
+        took = "" if act.own_seconds is None else formatted(" ({:.1f} s)", act.own_seconds)
         line = formatted("{}: {}{}: {}", act.node, name_of(act.step), took, act.result)
         prose(out, line, first=f"   {sign[0]} ", then=" " * 7, sign=sign)
         for doubt in act.doubts:

@@ -215,7 +215,7 @@ def _acts(body: Element, acts: Sequence[StepRecord]) -> None:
         for cell in (act.stage if act.stage != stage else "", act.node, name_of(act.step)):
             SubElement(row, "td").text = cell
         stage = act.stage
-        SubElement(row, "td").text = "" if act.seconds is None else f"{act.seconds:.1f}"
+        SubElement(row, "td").text = "" if act.own_seconds is None else f"{act.own_seconds:.1f}"
         result_cell = SubElement(row, "td", {"class": "ok" if act.ended and act.error is None else "bad"})
         result_cell.text = act.result
         for doubt in act.doubts:

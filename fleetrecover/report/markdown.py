@@ -55,7 +55,7 @@ def _session(session: Session, number: int, of: int) -> Iterator[str]:
             yield from ("", *_table(losses.COLUMNS, objects))
     if session.acts:
         rows = [
-            (act.node, name_of(act.step), "" if act.seconds is None else f"{act.seconds:.1f}", act.result)
+            (act.node, name_of(act.step), "" if act.own_seconds is None else f"{act.own_seconds:.1f}", act.result)
             for act in session.acts
         ]
         yield ""

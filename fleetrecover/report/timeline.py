@@ -27,6 +27,12 @@ class StepRecord:
     error: str | None = None
     commands: tuple[str, ...] = ()
     doubts: tuple[str, ...] = ()
+    with_next: bool = field(default=False, kw_only=True)  # it was sent in one batch with the next step
+
+    @property
+    def own_seconds(self) -> float | None:
+        """The seconds to show beside the step. Those of a batch stand once, at its last step."""
+        return None if self.with_next else self.seconds
 
     @property
     def ended(self) -> bool:
@@ -155,6 +161,8 @@ def _acts(events: Iterable[Mapping[str, Any]]) -> list[StepRecord]:
             done[place] = _with(done[place], event)
             if kind == "result":
                 open_.remove(place)
+                if place + 1 in open_ and done[place + 1].node == done[place].node:
+                    done[place] = replace(done[place], with_next=True)
     return done
 
 

@@ -68,6 +68,7 @@ class TestTheStory:
             ("Fence", "etcd1", 0.4, "etcd.old", ("docker stop etcd",)),
             ("Fence", "etcd2", None, "", ()),
         ]
+        assert [act.own_seconds for act in session.acts] == [None, 0.4, None]
 
     def test_a_killed_run_and_its_resumption_are_separate_sessions(self) -> None:
         story = tell("r1", "prod", [*KILLED, *RESUMED])
