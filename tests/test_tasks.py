@@ -136,8 +136,9 @@ def test_every_task_of_a_step_is_one_that_fab_has() -> None:
     assert set(single_step.TASKS) <= set(ORDER)
 
 
+@pytest.mark.parametrize("was_confirmed", [False, True])
 def test_a_task_shows_only_what_it_does_and_ends_with_the_next(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], was_confirmed: bool
 ) -> None:
     survey = FakeFleet.broken(3, wiped=2).survey()
     judged = diagnose(survey, RecoverOptions())
@@ -156,11 +157,13 @@ def test_a_task_shows_only_what_it_does_and_ends_with_the_next(
     monkeypatch.setattr(single_step, "do_next", do_next)
     monkeypatch.setattr(settings, "_consoles", {})
     monkeypatch.setattr(settings, "json", False)
+    monkeypatch.setattr("fleetrecover.flows._confirmed.is_confirmed", lambda _: was_confirmed)
     assert root.run(["step", "fence", "--yes", survey.fleet.cluster]) == 0
     shown = capsys.readouterr()
     assert shown.out == "fence: done on n1, n2, n3; next: `fab keep-data` (back up the data, on n1)\n"
     assert "fab fence, of run r1: quorum-lost" in shown.err
-    assert "stop and fence etcd" in shown.err and "isolation" not in shown.err
+    assert ("stop and fence etcd" in shown.err) is not was_confirmed
+    assert "isolation" not in shown.err
     assert not re.search(r"\b(OpenRun|KeepData|AddMember)\b", shown.out + shown.err)
 
 

@@ -462,8 +462,8 @@ def step(
         title = _("fab {task}, of run {run}: {verdict}", task=task, run=plan.run, verdict=term(diagnosis.verdict.value))
         if settings.verbose:
             print_stages(settings.err, [Stage(task, title, (chosen,))], steps=False, commands_of=survey.fleet)
-        else:
-            print_steps(settings.err, title, chosen, survey.fleet)
+        else:  # each step is printed as it ends, so only a question needs the list
+            print_steps(settings.err, title, () if is_confirmed(plan) else chosen, survey.fleet)
         adds_voter = any(isinstance(each, AddMember) and not each.learner for each in chosen)
         if adds_voter and len(survey.healthy) == 1:
             say(_("The cluster takes no writes from now until `fab join` has started the new voter."))
