@@ -21,6 +21,7 @@ from fleetrecover.diagnosis._installers import etcd_only_advice
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.kubernetes import judge_kubernetes
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.diagnosis.rules.rancher_container import stand_in_findings
 from fleetrecover.diagnosis.rules.symptoms import INCURABLE
 from fleetrecover.diagnosis.verification import Expectation, Verification, best_seen, expectation
 from fleetrecover.errors import (
@@ -462,7 +463,8 @@ class RecoveryRun:
             )
             return paragraphs([*map(later_run_note, self._left_out.later_runs), rest])
         if told.verdict is Verdict.HEALTHY:
-            return etcd_only_advice(survey, seen)
+            stand_ins = (formatted("{} → {}.", each.message, each.advice) for each in stand_in_findings(seen))
+            return paragraphs([etcd_only_advice(survey, seen), *stand_ins])
         return formatted("{}. {}", told.diagnosis.why, told.next)
 
     def verify_members(

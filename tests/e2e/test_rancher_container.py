@@ -181,6 +181,7 @@ def test_damaged_files_are_named_and_recovered_by_the_printed_steps(newcomer, ta
         recovered = operator.type(f"{restore} --yes prod")
     assert recovered.code == 0
     [back] = {line for line in quoted(operator.type("fleetrecover diagnose").text) if "docker start" in line}
+    assert damaged == "WAL" or back in quoted(recovered.text)
     assert operator.type(back).code == 0
     rancher.assert_served()
     assert operator.type("fleetrecover diagnose").code == 0
