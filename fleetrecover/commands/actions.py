@@ -245,19 +245,28 @@ def copy_original(paths: RunPaths, data: str, *, need: int, reflink: bool = Fals
 
 
 def _without_old_segments(member: str, target: str, first: int) -> list[str]:
-    """Return lines that pass `member` to the function `copy`, without the WAL segments numbered below `first`."""
+    """Return lines that pass `member` to the function `copy`, without the WAL segments numbered below `first`.
+
+    The database and the WAL are copied side by side. A `.tmp` file is the space that etcd reserves for its next segment.
+    """
     if not first:
         return [f"copy {member} {target}"]
     return [
         f"mkdir {target} {target}/wal",
-        f"for file in {member}/* {member}/wal/*; do",
-        f"  name=${{file#{member}/}}",
+        f'for file in {member}/*; do [ "$file" = {member}/wal ] || copy "$file" {target}/"${{file##*/}}"; done &',
+        "database=$!",
+        f"for file in {member}/wal/*; do",
+        "  name=${file##*/}",
         "  case $name in",
-        "    wal) continue ;;",
-        f'    wal/{"[0-9a-f]" * 16}-*.wal) number=${{name#wal/}}; [ "$((0x${{number%%-*}}))" -ge {first} ] || continue ;;',
+        "    [01].tmp) continue ;;",
+        f'    {"[0-9a-f]" * 16}-*.wal) [ "$((0x${{name%%-*}}))" -ge {first} ] || continue ;;',
         "  esac",
-        f'  copy "$file" {target}/"$name"',
-        "done",
+        f'  copy "$file" {target}/wal/"$name"',
+        "done &",
+        "wal=$! code=0",
+        'wait "$database" || code=$?',
+        'wait "$wal" || code=$?',
+        '[ "$code" = 0 ] || exit "$code"',
         *ownership.copy_access(f"{member}/wal", f"{target}/wal"),
         *ownership.copy_access(member, target),
     ]

@@ -205,6 +205,7 @@ def test_the_copy_omits_wal_segments_that_etcd_does_not_need(data: Path, paths: 
         (data / "member" / "wal" / name).write_text(name)
     (data / "member" / "wal").chmod(0o750)
     files = {path.relative_to(data): path.read_bytes() for path in data.rglob("*") if path.is_file()}
+    (data / "member" / "wal" / "1.tmp").write_bytes(bytes(64))
     assert sh(actions.move_aside(Containers("true").quiet, paths, str(data))) == 0
     assert sh(actions.copy_original(paths, str(data), need=4096, first_segment=names[1])) == 0
     copy = Path(paths.at("partial"))

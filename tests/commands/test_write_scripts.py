@@ -124,6 +124,24 @@ def test_a_copy_that_differs_from_its_source_fails(
     assert code(shell, actions.copy_original(paths, str(data), need=1)) == 0
 
 
+@pytest.mark.parametrize("damaged", ["snap", "wal/0.wal"])
+@pytest.mark.parametrize(("fault", "expected"), [("echo x >> $file", actions.DIFFERS), ("exit 1", 1)])
+def test_a_copy_fails_with_either_of_its_halves(
+    shell: list[str], tmp_path: Path, data: Path, paths: RunPaths, damaged: str, fault: str, expected: int
+) -> None:
+    if shell[0] == "busybox":
+        pytest.skip("its sh has a cp of its own")
+    (data / "member" / "snap").mkdir()
+    (data / "member" / "snap" / "db").write_bytes(b"keys")
+    assert code(shell, actions.move_aside(Containers("true").quiet, paths, str(data))) == 0
+    script = (
+        f'for last; do :; done; /bin/cp "$@"; file=$(find "$last" -type f); case $last in */{damaged}) {fault};; esac'
+    )
+    copy = actions.copy_original(paths, str(data), need=1, first_segment=f"{1:016x}-{0:016x}.wal")
+    assert code(shell, copy, program(tmp_path / "bin", "cp", script)) == expected
+    assert code(shell, copy) == 0
+
+
 def test_a_move_never_overwrites_existing_data(shell: list[str], data: Path, paths: RunPaths) -> None:
     """An original is kept already, and there is data again: neither is touched."""
     (Path(paths.at("original")) / "member").mkdir(parents=True)
