@@ -143,6 +143,14 @@ Image = Annotated[
 ]
 
 
+def _check_writable_first(method: str, work_dir: str | None) -> None:
+    from fleetrecover.facts import RESET
+
+    if method == RESET or work_dir is not None:
+        other = "--work-dir" if work_dir is not None else f"--method {method}"
+        raise UsageError(_("--writable-first applies to a reseed, but {other} selects a reset", other=other))
+
+
 def recover_options(
     dead: Sequence[str] | None,
     survivor: str | None,
@@ -159,15 +167,13 @@ def recover_options(
 ) -> RecoverOptions:
     """Validate the options and return them as RecoverOptions. Raises UsageError."""
     from fleetrecover.cluster.options import AUTO, RecoverOptions
-    from fleetrecover.facts import RESET
 
     if method != AUTO:  # the planners are slow to import, and `recover` otherwise loads them while the hosts respond
         _check_method(method)
     if work_dir is not None and not work_dir.startswith("/"):
         raise UsageError(_("--work-dir {work_dir}: must be an absolute path on the node", work_dir=work_dir))
-    if writable_first and (method == RESET or work_dir is not None):
-        other = "--work-dir" if work_dir is not None else f"--method {method}"
-        raise UsageError(_("--writable-first applies to a reseed, but {other} selects a reset", other=other))
+    if writable_first:
+        _check_writable_first(method, work_dir)
     if keep_revision and bump_revision:
         raise UsageError(
             _("--keep-revision and --bump-revision contradict each other"), hint=_("leave one of them out")

@@ -79,10 +79,15 @@ def _ssh_transport(fleet: Fleet, asked: Iterable[Host], credentials: Credentials
         from fleetrecover.remote.openssh import OpenSshTransport  # noqa: PLC0415 - one of the two is loaded
 
         return OpenSshTransport(fleet, report=report, credentials=credentials)
-    from fleetrecover.remote.connection import SshTransport  # noqa: PLC0415 - the same
+    from fleetrecover.remote._handover import connecting_early  # noqa: PLC0415 - the same
+    from fleetrecover.remote.config.settings import TargetResolver  # noqa: PLC0415 - the same
 
-    transport = SshTransport(fleet, report=report, credentials=credentials)
-    transport.begin(asked)
+    hosts, settings = tuple(asked), TargetResolver(fleet)
+    with connecting_early(hosts, settings.target):  # the wait for a silent host runs while Paramiko is imported
+        from fleetrecover.remote.connection import SshTransport  # noqa: PLC0415 - the same
+
+        transport = SshTransport(fleet, settings=settings, report=report, credentials=credentials)
+    transport.begin(hosts)
     return transport
 
 

@@ -7,7 +7,7 @@ a one-time code or a touch of a security key.
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar
 from fleetrecover import limits
 from fleetrecover.errors import InputError
 from fleetrecover.remote import _connecting, sockets
+from fleetrecover.remote.fanout import fan_out
 
 if TYPE_CHECKING:
     from fleetrecover.model import Host
@@ -124,3 +125,17 @@ def handing_over() -> Iterator[Handover[Any]]:
     finally:
         _CURRENT.reset(token)
         handover.close()
+
+
+@contextmanager
+def connecting_early(hosts: Sequence[Host], resolve: Callable[[Host], Target]) -> Iterator[None]:
+    """Begin the TCP connections for a transport that is opened inside the block, unless it takes over earlier links."""
+    handover = current()
+    if not handover.collects:
+        handover.resolve = resolve
+        fan_out(hosts, handover.connect_early)
+    token = _CURRENT.set(handover)
+    try:
+        yield
+    finally:
+        _CURRENT.reset(token)

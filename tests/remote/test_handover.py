@@ -40,6 +40,12 @@ def test_the_login_uses_the_early_connection(sshd, attempts, monkeypatch):
     assert attempts == [""]
 
 
+def test_a_transport_without_a_handover_begins_with_an_early_connection(sshd, attempts, monkeypatch):
+    monkeypatch.setattr(limits, "FRESH", 60)
+    assert answers(sshd.fleet())
+    assert attempts == [""]
+
+
 def test_a_host_that_refused_the_early_connection_is_tried_again(sshd, monkeypatch):
     def refuse(_):
         raise ConnectionRefusedError
