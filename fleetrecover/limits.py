@@ -46,7 +46,7 @@ SILENT_PAUSE = 1.0
 """Between the background attempts to reach a silent host. A host that fails sooner is tried by each request instead."""
 SILENT_RECHECK = 0.2
 """How long a request tries a host that has been silent for a whole connection attempt, and ever since."""
-LATE_HOST = 2.0
+LATE_HOST = 1.25
 """How long after the last answer a survey goes on with the hosts that have answered, while it waits for the others."""
 AGENT = 60.0
 """One reply from the SSH agent, which may wait for a touch of a hardware key or a confirmation."""
@@ -131,7 +131,7 @@ INSIST = 2
 FRESH = 5.0
 """The maximum age of what the next survey reuses: results that came with the lock or rarely change, and early connections."""
 JUST_SEEN = 2.0
-"""The maximum age of a survey that is not repeated after locking, if there was no prompt and no other run."""
+"""The maximum age of a look that is not repeated: at the nodes after locking without a prompt, or at the dead hosts."""
 LOADED_A_SECOND = 100_000_000
 """The bytes of database that a starting etcd loads in a second on a slow host."""
 SOON = 20.0

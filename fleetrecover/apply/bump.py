@@ -141,12 +141,12 @@ def bump_hashed(driver: Driver, step: s.Quarantine, boot: Callable[[], object]) 
     hold: a lease expired meanwhile, or there is no key, in which case etcd hashes what it has yet to compact.
     """
     ctl = isolated_ctl(driver, step.node, step.container)
-    reader, status = await_survivor(driver, step)
+    __, status = await_survivor(driver, step)
     revision = status.header.revision
     if not hashes_compacted(status.version):
         return _bump_listed(driver, step, status)
-    driver.act(step, space.compact(ctl, revision, physical=False))
-    reader.foresee([ctl.key_count(), ctl.hashkv(0)])
+    compact = space.compact(ctl, revision, physical=False)
+    reader = driver.act_all(step, [compact], [ctl.key_count(), ctl.hashkv(0)], passing=False)
     keys, proof = reader.read(ctl.key_count()), read_proof(driver, reader, ctl, status, revision)
     if not keys or not proof.hash or proof.compact_revision != revision:
         return None

@@ -52,6 +52,7 @@ from fleetrecover.remote import FENCE_POLICY, RECONNECT_POLICY, Policy, fan_out,
 from fleetrecover.runtime import Runtime, runtime_of
 from fleetrecover.survey.reader import NodeReader, ReadCache
 from fleetrecover.survey.wal import read_remote_log
+from fleetrecover.util._background import in_background
 
 T = TypeVar("T")
 
@@ -89,9 +90,8 @@ class Driver:
     undoable: bool = field(default=True, init=False)  # whether an error may offer `undo`
     is_expendable: Callable[[str], bool] | None = field(default=None, init=False)  # as in `LostHosts`
     lost: frozenset[str] = field(default=frozenset(), init=False)  # the hosts that did not respond when last queried
-    dead: tuple[str, ...] = field(
-        default=(), init=False
-    )  # the hosts and members that must still be dead at the first start
+    dead: tuple[str, ...] = field(default=(), init=False)  # the hosts and members to look at before the first start
+    _dead_look: tuple[float, Callable[[], None]] | None = field(default=None, init=False)  # its start, and its result
 
     # --- stages and steps ---
 
@@ -190,14 +190,27 @@ class Driver:
     def do(self, step: s.Step) -> str | None:
         """Run a step with the handler of its class, or of the nearest base class that has one."""
         if self.dead and isinstance(step, s.StartOriginal | s.StartRebuilt | s.StartNew):
-            require_dead(self.survey, self.transport, self.dead)
-            self.dead = ()
+            self._require_dead()
         for kind in type(step).__mro__:
             if kind in self.handlers:
                 return self.handlers[kind](self, step)
         raise FleetRecoverError(_("{node}: this step has no handler: {step}", node=step.node, step=step.words))
 
+    def _require_dead(self) -> None:
+        """Raise DeadMemberResponds unless the dead members were silent a moment ago."""
+        begun, result = self._dead_look or (0.0, None)
+        if result is not None and self.clock() - begun <= limits.JUST_SEEN:
+            result()
+        else:
+            require_dead(self.survey, self.transport, self.dead)
+        self.dead = ()
+
     # --- services for handlers ---
+
+    def look_at_dead(self) -> None:
+        """Begin the last look at the dead members, beside the work that directly precedes the first start."""
+        if self.dead:
+            self._dead_look = self.clock(), in_background(partial(require_dead, self.survey, self.transport, self.dead))
 
     @property
     def clients(self) -> dict[str, Etcdctl]:

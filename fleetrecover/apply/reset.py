@@ -55,6 +55,7 @@ def reset_in_isolation(driver: Driver, step: s.Quarantine) -> str:
         shrink(driver, step, isolated_ctl(driver, step.node, step.container))
     proof = _bumped(driver, step) if step.bump else await_proof(driver, step)
     proof = replace(proof, term=step.term, ended=step.ended, last=step.last)
+    driver.look_at_dead()
     end = [rt.stop(step.container), actions.write_proof(step.paths, asdict(proof))]
     driver.act_all(step, [*end, actions.rename_part(step.paths, "booted", "reset"), remove])
     return _(

@@ -150,8 +150,8 @@ def quarantine(
         "listen-peer-urls": PEER_URL,
         "initial-advertise-peer-urls": PEER_URL,
         "initial-cluster": show_cluster({config.name: PEER_URL}),
-        "heartbeat-interval": "20",
-        "election-timeout": "200",
+        "heartbeat-interval": "10",
+        "election-timeout": "100",
         **(extra or {}),
     }
     spec = _without_variables(change(spec, settings), _ETCDCTL)

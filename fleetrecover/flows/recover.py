@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Any
 
 from fleetrecover._compat import keep_old_names
@@ -32,6 +33,7 @@ from fleetrecover.flows._lost_writes import ways_to_undelete
 from fleetrecover.flows.losses import losses_of_choice
 from fleetrecover.flows.observe import RecoverEnvironment, concluded, look, look_after_stop
 from fleetrecover.flows.recover_run import RecoveryRun
+from fleetrecover.flows.salvage import check_ahead
 from fleetrecover.flows.session import Environment, Flow, NothingToDo, Observation, RunHandle, carry_out, hold_nodes
 from fleetrecover.language import _, joined
 from fleetrecover.language.message import paragraphs
@@ -60,6 +62,7 @@ def recover(means: RecoverEnvironment, wish: RecoverOptions, *, agreed: SavedPla
     if agreed is not None:  # anything else would not be the plan that was agreed to
         keep = wish.keep_revision or agreed.keep_revision
         wish = replace(wish, keep_revision=keep, always_learners=agreed.always_learners, saved_bump=agreed.bump)
+    means.memory.meanwhile = partial(check_ahead, transport=means.transport, memory=means.memory)
     return carry_out(_Recover(means, wish, agreed), means)
 
 

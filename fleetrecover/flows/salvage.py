@@ -109,6 +109,20 @@ def with_files_checked(survey: Survey, transport: Transport, wish: RecoverOption
             due = {choice.survivor}
 
 
+def check_ahead(survey: Survey, *, transport: Transport, memory: ReadCache) -> None:
+    """Remember which databases of a cluster without quorum are intact, so that a later survey need not check them."""
+
+    def check(__: Survey, node: NodeFacts) -> NodeFacts:
+        key = (_state(node), False)
+        if key not in memory.checked and files_of(node).passes_on_host():
+            memory.checked[key] = ""
+        return node
+
+    at_rest = {node.name for node in survey.nodes if node.log_path and node.db is not None and node.db.stable}
+    with _reading_files(transport) as files_of:
+        _each(survey, set() if survey.healthy else at_rest, check)
+
+
 def with_crash_loops(survey: Survey, transport: Transport) -> Survey:
     """Mark the damage of members that run without responding, so that a restore may stop them. All other facts stay."""
 

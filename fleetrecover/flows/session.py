@@ -164,7 +164,7 @@ def carry_out(flow: Flow[P, R], means: Environment) -> R:
             fresh: Observation[P] | NothingToDo[R] = agreed
         else:
             if flow.memory is not None:  # a dead host may have come back for the nodes alone
-                flow.memory.outdated = agreed.survey
+                flow.memory.outdate(agreed.survey)
             fresh = flow.look(agreed)
         if isinstance(fresh, NothingToDo):
             return fresh.result

@@ -82,6 +82,11 @@ class Lookout(Generic[T]):
         self._late = [host for host in hosts if host.name not in outcomes]
         return _judge([host for host in hosts if host.name in outcomes], outcomes, None)
 
+    @property
+    def has_late(self) -> bool:
+        """Whether a host is still waited for."""
+        return bool(self._late)
+
     def await_late(self) -> dict[str, T | RemoteError]:
         """Wait for the late hosts, and return their outcomes. From now on, `look_at` waits for every host."""
         self._waits_for_all = True

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import threading
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import Future
 from dataclasses import replace
 from ipaddress import ip_address
 
@@ -23,6 +21,7 @@ from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import look_at
 from fleetrecover.remote.reach import NotReady
 from fleetrecover.survey.reader import NodeReader, ReadCache
+from fleetrecover.util._background import in_background
 
 _SSH_PORT = 22
 _CLIENT_PORT = 2379
@@ -171,19 +170,12 @@ def ask_again(survey: Survey, transport: Transport, earlier: Sequence[Sighting])
 
     A host that is up answers within a round trip, so the wait is as short as the workstation's own for a silent host.
     """
-    result: Future[list[Sighting]] = Future()
 
-    def ask() -> None:
-        try:
-            found = ask_nodes(survey, transport, earlier, limits.SILENT_RECHECK)
-            result.set_result([each for each in found if {each.ssh, each.client, each.peer} & {"open", "refused"}])
-        except BaseException as error:
-            result.set_exception(error)
+    def ask() -> list[Sighting]:
+        found = ask_nodes(survey, transport, earlier, limits.SILENT_RECHECK)
+        return [each for each in found if {each.ssh, each.client, each.peer} & {"open", "refused"}]
 
-    if not earlier:
-        return list
-    threading.Thread(target=ask, name="second opinion", daemon=True).start()
-    return result.result
+    return in_background(ask) if earlier else list
 
 
 # --- the verdict ---

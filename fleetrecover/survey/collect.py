@@ -6,12 +6,11 @@ segments and database pages that are needed to assess its log.
 
 from __future__ import annotations
 
-import queue
-import threading
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence, Set
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
+from functools import partial
 
 from fleetrecover import limits
 from fleetrecover._compat import keep_old_names
@@ -66,6 +65,7 @@ from fleetrecover.survey.status import (
 )
 from fleetrecover.survey.symptoms import log_probe, with_symptoms
 from fleetrecover.survey.wal import read_remote_log
+from fleetrecover.util._background import in_background
 from fleetrecover.util.clock import now
 from fleetrecover.util.timestamps import seconds
 
@@ -121,8 +121,11 @@ def _take(
     survey = read_settled()
     for each in answering():
         del memory.silent[each.place]
+    meanwhile = memory.meanwhile if lookout.has_late else None
+    finish = in_background(partial(meanwhile, survey)) if meanwhile is not None else list
     sightings = ask_once(survey, transport, memory, only_doubtful=not logs)  # while the late hosts are waited for
     late = {name: _row(fleet.host(name), found, None) for name, found in lookout.await_late().items()}
+    finish()
     # A member that still named a lost leader has had the time to notice.
     if any(node.reachable for node in late.values()) or (late and followers(survey)):
         survey = read_settled()
@@ -231,24 +234,14 @@ def begin_survey(fleet: Fleet, transport: Transport, memory: ReadCache) -> None:
     listed too, because they will be needed if quorum is lost.
     """
     memory.along = (listing(fleet.etcd.snapshots),)
-    ended: queue.SimpleQueue[Survey | BaseException] = queue.SimpleQueue()
 
-    def work() -> None:
+    def take() -> Survey:
         try:
-            found: Survey | BaseException = _take(fleet, transport, memory)
-        except BaseException as error:
-            found = error
-        memory.along = ()
-        ended.put(found)
+            return _take(fleet, transport, memory)
+        finally:
+            memory.along = ()
 
-    def result() -> Survey:
-        found = ended.get()
-        if isinstance(found, BaseException):
-            raise found
-        return found
-
-    memory.begun = result
-    threading.Thread(target=work, name="survey", daemon=True).start()
+    memory.begun = in_background(take)
 
 
 def _ask_again(survey: Survey, transport: Transport, only: Set[str] | None = None) -> Survey:

@@ -153,6 +153,7 @@ class ReadCache:
     silent: dict[str, Sighting] = field(default_factory=dict, kw_only=True)  # what the nodes found silent, by place
     outdated: Survey | None = field(default=None, kw_only=True)  # the next survey tries its silent addresses again
     on_instances: Callable[[NodeFacts], None] | None = field(default=None, kw_only=True)  # before its data is read
+    meanwhile: Callable[[Survey], None] | None = field(default=None, kw_only=True)  # runs while a host is waited for
     attached: Any = field(default=None, kw_only=True)  # the `Attachments` of the latest snapshot, once they are read
     _marks: dict[str, Bookmark] = field(default_factory=dict, kw_only=True)
     _by_the_way: dict[str, dict[Command, Result]] = field(default_factory=dict)
@@ -190,6 +191,15 @@ class ReadCache:
         """Store results of the `changing` commands, which came with another batch, for the next survey."""
         with self._lock:
             self._given[name] = self._fresh(name) | results, since
+
+    def outdate(self, survey: Survey) -> None:
+        """Note that time has passed since `survey`. The next one reads everything again, but does not test the programs."""
+        self.outdated = survey
+        with self._lock:
+            for name, (known, __) in self._steady.items():
+                self._lasting[name] = {
+                    each: known[each] for each in known if each.name == "programs" and known[each].ok
+                }
 
     def stopped(self) -> None:
         """Note that every etcd was just stopped, so that the next survey reuses the fresh BESIDE results."""

@@ -97,6 +97,13 @@ def test_nothing_is_prefetched_from_the_only_reachable_node(monkeypatch) -> None
         assert not memory.reader(nodes[0].host, transport).ahead
 
 
+@pytest.mark.parametrize(("answer", "reused"), [("x", ["programs"]), (failed(1), [])])
+def test_only_the_test_of_the_programs_outlasts_the_prompt(monkeypatch, answer, reused) -> None:
+    transport, memory = surveyed_long_ago(monkeypatch, programs=answer)
+    memory.outdate(surveys.survey(node := surveys.node(1)))
+    assert [each.name for each in memory.reader(node.host, transport).ahead] == reused
+
+
 def test_a_probe_that_the_prefetch_skipped_is_not_answered_with_an_old_result(monkeypatch) -> None:
     transport, memory = surveyed_long_ago(monkeypatch, programs=["x", NOT_RUN])
     nodes = [surveys.node(1), surveys.node(2)]

@@ -619,6 +619,17 @@ def test_a_database_is_checked_again_only_after_a_write_or_a_reboot(pasts, hosts
     assert [checks(db=replace(node.db, revision=node.db.revision - 1)), checks(boot="another")] == [2, 3]
 
 
+@pytest.mark.parametrize("is_damaged", [False, True])
+def test_a_check_ahead_saves_the_later_one_only_for_an_intact_database(pasts, hosts, is_damaged):
+    hosts.add(pasts(), *[damage.middle_leaf_short] * is_damaged)
+    survey, memory = hosts.surveyed(), ReadCache()
+    salvage.check_ahead(survey, transport=hosts.transport, memory=memory)
+    assert hosts.transport.names.count("tree-check") == 1
+    [node] = examined(survey, hosts.transport, RecoverOptions(), memory).nodes
+    assert bool(node.damage) is is_damaged
+    assert (hosts.transport.names.count("tree-check") > 1) is is_damaged
+
+
 @pytest.mark.parametrize("cases", [25, pytest.param(1000, marks=pytest.mark.slow)])
 def test_the_tree_check_on_the_host_agrees_with_the_local_walk(pasts, tmp_path, cases):
     """Each case changes one byte of a page's header, elements or keys, or makes one page stale."""

@@ -19,7 +19,7 @@ from fleetrecover.facts import AWAITS_QUORUM, RESET, RESTORE, LastWrite, NodeFac
 from fleetrecover.model import Fleet, Host
 from fleetrecover.survey import collect
 from fleetrecover.survey.collect import REREADS, just_started, read_again, read_early, take_survey
-from fleetrecover.survey.reader import NodeReader, read_remote_db
+from fleetrecover.survey.reader import NodeReader, ReadCache, read_remote_db
 from tests.etcd.writers import etcd_db
 from tests.fakes.local import LocalTransport
 from tests.fakes.logs import log
@@ -252,3 +252,22 @@ def test_a_host_is_read_to_the_end_while_another_is_waited_for(monkeypatch, answ
     assert one.data is not None
     assert (two.reachable, two.data is not None) == (answers, answers)
     assert two.problem == (None if answers else Problem("unreachable", "etcd2: timed out", None))
+
+
+def test_other_work_is_done_while_a_host_is_waited_for_and_only_then(monkeypatch):
+    monkeypatch.setattr(limits, "LATE_HOST", 0.01)
+    worked, waits = threading.Event(), []
+
+    class Late(FakeTransport):
+        def batch(self, host, commands):
+            if host.name == "etcd2":
+                waits.append(worked.wait(60))
+                raise Unreachable(host.name, "timed out")
+            return super().batch(host, commands)
+
+    hosts = (Host("etcd1", "10.0.0.1"), Host("etcd2", "10.0.0.2"))
+    transport, memory = Late({"etcd1": sound(1)}), ReadCache(meanwhile=lambda _: worked.set())
+    take_survey(Fleet("prod", hosts[:1]), transport, memory=memory)
+    assert not worked.is_set()
+    take_survey(Fleet("prod", hosts), transport, memory=memory)
+    assert waits == [True]
