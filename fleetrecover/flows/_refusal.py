@@ -25,7 +25,7 @@ def refusal_of(diagnosis: Diagnosis, survey: Survey | None) -> Refused | Undeter
     if cause is None:
         return kind.unchanged(diagnosis.why)
     if (restore := _restore_instead(diagnosis, cause, survey)) is not None:
-        return kind.unchanged(joined("; ", (diagnosis.why, restore.message)), hint=restore.advice)
+        return kind.unchanged(restore.message, hint=restore.advice)
     if others := _also_lacking(cause, survey):
         advice = dict.fromkeys(each.advice for each in (cause, *others) if each.advice)
         also = listed([each.message for each in others], _("nothing was changed"))

@@ -305,12 +305,12 @@ RESTORE_LATEST = RESTORE_INSTEAD.variant(
         "no WAL is readable. The latest intact snapshot is {latest}. The one with the highest revision is {snapshot}, "
         "so older data may have been restored after it"
     ),
-    N_("`{restore}` restores the latest"),
+    N_("to restore the latest, run `{restore}`"),
 )
 
 _RESTORE_COPY = RESTORE_INSTEAD.variant(
     N_("no WAL is readable; the latest backup is a copy of a database without a checksum: {snapshot}"),
-    N_("`{restore}` checks every page and restores it"),
+    N_("to check every page and restore it, run `{restore}`"),
 )
 
 SNAPSHOT_AHEAD = FindingType(
@@ -344,7 +344,7 @@ def snapshot_finding(catalogue: Catalogue, *, log_readable: bool) -> Finding | N
         nothing = NOTHING_TO_RESTORE if len(own) == len(catalogue.rows) else _ONLY_FOREIGN
         return None if log_readable else nothing.on(None)
     row = max(whole, key=lambda each: (each.first.revision or 0, each.time))
-    restore = suggest("`{restore}` restores it", restore=Rerun(("snapshot", "restore", row.names[0])))
+    restore = suggest("to restore it, run `{restore}`", restore=Rerun(("snapshot", "restore", row.names[0])))
     if not log_readable:
         if (newer := _newer_database(row, catalogue.best)) is not None:
             return newer

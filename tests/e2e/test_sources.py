@@ -211,3 +211,4 @@ def test_a_host_of_the_snapshot_that_is_silent_or_has_other_data_is_left_out(new
     hosts = tomllib.loads((operator.home / "hosts.toml").read_text())["hosts"]
     assert [host["address"] for host in hosts] == [lab.hosts[0].address]
     assert screen.commands == ["fleetrecover snapshot restore nightly"]
+    assert " ".join(screen.text.split()).count("WAL is readable") == 1
