@@ -130,8 +130,9 @@ def handing_over() -> Iterator[Handover[Any]]:
 @contextmanager
 def connecting_early(hosts: Sequence[Host], resolve: Callable[[Host], Target]) -> Iterator[None]:
     """Begin the TCP connections for a transport that is opened inside the block, unless it takes over earlier links."""
-    handover = current()
-    if not handover.collects:
+    handover = _CURRENT.get()
+    if handover is None:
+        handover = Handover[Any]()
         handover.resolve = resolve
         fan_out(hosts, handover.connect_early)
     token = _CURRENT.set(handover)

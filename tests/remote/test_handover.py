@@ -46,6 +46,14 @@ def test_a_transport_without_a_handover_begins_with_an_early_connection(sshd, at
     assert attempts == [""]
 
 
+def test_a_link_that_is_handed_over_gets_no_early_connection(sshd, attempts):
+    with handing_over() as handover:
+        assert answers(sshd.fleet())
+        handover.collects = False
+        assert answers(sshd.fleet())
+    assert len(attempts) == 1
+
+
 def test_a_host_that_refused_the_early_connection_is_tried_again(sshd, monkeypatch):
     def refuse(_):
         raise ConnectionRefusedError
