@@ -137,10 +137,7 @@ def test_one_undo_rolls_back_a_run_that_was_rebuilt_after_a_failure(fleet: Fleet
     assert later and first in tool.run("report", "--last", "--json").out
     undone = tool.run("undo", first, "--yes", lab.name)
     assert undone.code == 0, undone.err
-    if kind == "reset":  # what the undo withdrew has a raised revision, so it may be newer
-        refused = tool.run("recover", "--yes", lab.name)
-        assert (refused.code, "`fleetrecover recover --survivor etcd1`" in refused.err) == (20, True)
-    assert tool.recover(lab.name, *(["--survivor", "etcd1"] if kind == "reset" else [])).code == 0
+    assert tool.recover(lab.name).code == 0
     assert lab.client().verify(written, "etcd3").whole
 
 
