@@ -15,7 +15,14 @@ from fleetrecover.runtime import manual
 from tests.e2e.advice import ACCOUNT, types
 from tests.e2e.newcomer import newcomer_fixture  # noqa: F401 - a fixture
 from tests.e2e.test_certificates import NAME, state_of
-from tests.e2e.test_common_outages import KUBEADM, assert_served, gateway_answers, trust, with_a_past
+from tests.e2e.test_common_outages import (
+    KUBEADM,
+    assert_served,
+    follow_until_etcd_is_back,
+    gateway_answers,
+    trust,
+    with_a_past,
+)
 from tests.e2e.test_init import await_wal, needs_systemd
 from tests.terminal import commands_in
 
@@ -111,7 +118,7 @@ def test_kubeadm_issues_the_peer_certificates_of_every_host_by_the_printed_comma
     trust(lab, authority)
     for host in lab.hosts:
         wrong = authority.issue("peer", ["10.9.9.9"], ["localhost"])
-        lab.shell(host.name, "cd /etc/kubernetes/pki; rm etcd/* apiserver-etcd-client.*")
+        lab.shell(host.name, "cd /etc/kubernetes/pki; rm -f etcd/* apiserver-etcd-client.*")
         for name, content in {"ca.crt": authority.certificate, "ca.key": authority.key}.items():
             lab.write(host.name, f"{pods.PKI}/{name}", content, "600")
         for phase in ("etcd-server", "etcd-healthcheck-client", "apiserver-etcd-client"):
@@ -123,7 +130,7 @@ def test_kubeadm_issues_the_peer_certificates_of_every_host_by_the_printed_comma
     lab.power_on(*(host.name for host in lab.hosts))
     screen = first_command(operator)
     assert len([line for line in screen.commands if "etcd-peer" in line]) == 3
-    operator.follow(screen)
+    follow_until_etcd_is_back(operator, screen)
     wait_until(lambda: gateway_answers(lab), "etcd's HTTP gateway", 180, 1)
     assert_served(lab, keys)
 
