@@ -407,6 +407,8 @@ def test_an_unresolvable_name_is_reported_as_unreachable() -> None:
 def test_a_server_that_accepts_but_sends_nothing_is_reported(greeting: bytes, request: pytest.FixtureRequest) -> None:
     # ssh reports only a whole line.
     is_heard = greeting.endswith(b"\n") if "openssh" in request.node.name else bool(greeting)
+    # Loopback counts as a tunnel, where only a whole greeting is certain to be the host's own.
+    heard_as = NotReady if greeting.endswith(b"\n") else _NoGreeting
     with socket.create_server(("127.0.0.1", 0)) as server:
 
         def accept() -> None:
@@ -417,7 +419,7 @@ def test_a_server_that_accepts_but_sends_nothing_is_reported(greeting: bytes, re
                     pass
 
         threading.Thread(target=accept, daemon=True).start()
-        error = refusal(nowhere(server.getsockname()[1]), NotReady if is_heard else Unreachable)
+        error = refusal(nowhere(server.getsockname()[1]), heard_as if is_heard else Unreachable)
     expected = "answered, but the login timed out" if is_heard else "accepted the connection, but sent nothing"
     assert expected in error.message
 
