@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from fleetrecover.cluster._kubeadm import awaits_join
 from fleetrecover.cluster.histories import best_disk
-from fleetrecover.cluster.instances import own_name
+from fleetrecover.cluster.instances import own_container, own_name
 from fleetrecover.cluster.members import live_seats, peer_address
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.diagnosis.advice import is_rke
@@ -71,7 +71,9 @@ def _clear(survey: Survey, node: NodeFacts) -> OnHost:
     """Return the line that removes a host's etcd container, and moves its data out of the directory that RKE empties."""
     # RKE uses one path on all hosts, so another host's stands for that of one which is off.
     path = next((each.data.path for each in (node, *survey.healthy) if each.data is not None), DEFAULT_DATA)
-    hand, name = runtime_of(survey.fleet, node.host).hand, own_name(survey, node)
+    hand = runtime_of(survey.fleet, node.host).hand
+    container = own_container(survey, node)
+    name = container.name if container is not None else own_name(survey, node)  # a fence renames the container
     commands = [manual.stop(hand, name), manual.remove(hand, name)] if node.containers or not node.accessible else []
     if node.has_member or not node.accessible:
         commands.append(manual.move_file(posixpath.join(path, "member"), f"{path.rstrip('/')}.old"))

@@ -222,12 +222,16 @@ def _installers_way(
     """Return how the installer brings hosts back: in one line if `recover` can do it too, otherwise with its steps."""
     if is_stacked(first):
         return REINSTALLED if absent else ""
+    needs_rke = {name for name in unable if _only_rke_can_add(last, first.node(name))}
     # Beside a majority, such a host may be new to RKE, and its own step says how to add it.
-    has_own_way = [name for name in unable if _only_rke_can_add(last, first.node(name)) and not _is_minority(last)]
+    has_own_way = set() if _is_minority(last) else needs_rke
     through_rke = [name for name in missing if name not in has_own_way]
     if not is_rke(last) or not through_rke:
         return ""
-    return rke_advice(through_rke) if set(through_rke) <= set(absent) else rke_steps(last, through_rke)
+    recover_can_add = {node.name for node in last.nodes} - needs_rke
+    if recover_can_add.issuperset(through_rke):
+        return rke_advice(through_rke)
+    return rke_steps(last, through_rke)
 
 
 def _is_minority(survey: Survey) -> bool:

@@ -1,5 +1,6 @@
 """What the screens say about the installers' own ways back, and which hosts are left to them."""
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -56,6 +57,26 @@ def test_rke_gets_one_line_on_the_last_screen_and_its_steps_in_a_note():
     marks = ["Active", "`rke up`", "10.0.0.2", "mv /var/lib/etcd/member /var/lib/etcd.old", "one clean host at a time"]
     assert sorted(marks, key=note.advice.index) == marks
     assert "the roles that it had" in note.advice
+
+
+def test_a_left_out_host_that_recover_can_add_gets_one_list_of_steps():
+    seen = of_rke(node(2, containers=(surveys.container("exited"),)))
+    screen = last_screen(seen, unable=["etcd2"])
+    assert "docker rm" not in screen
+    assert screen.endswith("(steps: `fleetrecover diagnose -v`).")
+
+
+def test_a_former_member_without_a_host_gets_rkes_steps_on_the_last_screen():
+    """`diagnose` knows only the inventory's hosts."""
+    seen = of_rke()
+    screen = remaining_work(seen, seen, missing=["etcd-db7"], unable={}, second_cluster=())
+    assert "remove etcd-db7 from cluster.yml" in screen
+
+
+@pytest.mark.parametrize("name", ["etcd", "etcd-old", "etcd.fleetrecover-r1"])
+def test_rke_steps_remove_a_container_by_its_current_name(name):
+    [note] = rke_findings(of_rke(node(2, containers=(surveys.container("exited", name=name),))))
+    assert re.findall(r"docker rm ([\w.-]+)", note.advice) == [name]
 
 
 def test_rke_steps_are_given_only_for_non_members_of_an_available_rke_cluster():

@@ -225,6 +225,16 @@ def test_a_copied_disk_is_moved_away_and_a_reinstalled_host_gets_its_certificate
     assert_whole(lab, tool, keys)
 
 
+def add_as_rke_does(lab, host):
+    """Add a voter, and start its etcd on whatever the disk holds. The hosts before it are members."""
+    peers = [f"{each.member}=https://{each.address}:2380" for each in lab.state.hosts]
+    members = peers[: lab.state.hosts.index(host) + 1]
+    add = f"docker exec etcd etcdctl member add {host.member} --peer-urls=https://{host.address}:2380"
+    lab.shell("etcd1", f"for n in $(seq 60); do {add} && exit; sleep 1; done; exit 1")
+    run_etcd(lab, host.name, ("state=new", "state=existing"), (",".join(peers), ",".join(members)))
+    lab.wait_healthy([host.name])
+
+
 def test_hosts_that_a_recovery_leaves_out_come_back_through_rke_as_advised(fleet: Fleet) -> None:
     lab, tool = with_sudo_password(*fleet(3))
     keys, lost = lose_two(lab), lab.state.hosts[1:]
@@ -241,19 +251,14 @@ def test_hosts_that_a_recovery_leaves_out_come_back_through_rke_as_advised(fleet
     assert "remove etcd2, etcd3 from cluster.yml and run `rke up`" in done.document["next"]
     # The first `rke up` finds nothing to remove. For a host that is new to its state file, the second issues the
     # certificate, adds the member, and starts etcd with the state `existing`.
-    everyone = ",".join(f"{each.member}=https://{each.address}:2380" for each in lab.state.hosts)
-    for count, each in enumerate(lost, 2):
+    for each in lost:
         for name, content in issued.items():
             lab.write(each.name, f"{SSL}/{name}", content, "600")
-        add = f"docker exec etcd etcdctl member add {each.member} --peer-urls=https://{each.address}:2380"
-        lab.shell("etcd1", f"for n in $(seq 60); do {add} && exit; sleep 1; done; exit 1")
-        run_etcd(lab, each.name, ("state=new", "state=existing"), (everyone, ",".join(everyone.split(",")[:count])))
-        lab.wait_healthy([each.name])
+        add_as_rke_does(lab, each)
     assert_whole(lab, tool, keys)
 
 
 def test_hosts_that_return_with_their_disks_come_back_through_rke_as_advised(fleet: Fleet) -> None:
-    """RKE adds a voter, and starts etcd on whatever the disk holds."""
     lab, tool = with_sudo_password(*fleet(3))
     keys, lost = lab.client().fill("/k/", 100), lab.state.hosts[1:]
     lab.flush()
@@ -261,15 +266,29 @@ def test_hosts_that_return_with_their_disks_come_back_through_rke_as_advised(fle
     done = tool.recover(lab.name, "--dead", "etcd2,etcd3")
     steps = run_first(tool, done.document["next"].partition("Rancher or RKE")[2]).out
     lines = [line for line in commands_in(steps.partition("To let Rancher")[2]) if "docker rm" in line]
-    everyone = ",".join(f"{each.member}=https://{each.address}:2380" for each in lab.state.hosts)
-    for count, (each, line) in enumerate(zip(lost, lines, strict=True), 2):
+    for each, line in zip(lost, lines, strict=True):
         lab.power_on(each.name)
         type_lines(f"`{line}`")
         assert lab.host(each.name).path("/var/lib/etcd.old/wal").is_dir()
-        add = f"docker exec etcd etcdctl member add {each.member} --peer-urls=https://{each.address}:2380"
-        lab.shell("etcd1", f"for n in $(seq 60); do {add} && exit; sleep 1; done; exit 1")
-        run_etcd(lab, each.name, ("state=new", "state=existing"), (everyone, ",".join(everyone.split(",")[:count])))
-        lab.wait_healthy([each.name])
+        add_as_rke_does(lab, each)
+    assert_whole(lab, tool, keys)
+
+
+def test_a_fenced_host_comes_back_through_rke_as_advised(fleet: Fleet) -> None:
+    """The fence has renamed its container, and its data is still in place."""
+    lab, tool = with_sudo_password(*fleet(3))
+    keys, fenced = lab.client().fill("/k/", 100), lab.state.hosts[2]
+    key = f"{SSL}/{fenced.certificate}-key.pem"
+    lab.shell("etcd3", f"docker stop etcd; mv {key} /tmp/issued; echo junk >{key}")
+    lab.shell("etcd2", "docker stop etcd; rm -rf /var/lib/etcd/member")
+    done = tool.recover(lab.name, "--survivor", "etcd1")
+    assert done.document["missing"] == ["etcd3"]
+    steps = run_first(tool, done.document["next"].partition("Rancher or RKE")[2]).out
+    [line] = [line for line in commands_in(steps) if "docker rm" in line]
+    type_lines(f"`{line}`")
+    assert lab.shell("etcd3", "docker ps -aq; ls /var/lib/etcd") == ""
+    lab.shell("etcd3", f"mv /tmp/issued {key}")
+    add_as_rke_does(lab, fenced)
     assert_whole(lab, tool, keys)
 
 
