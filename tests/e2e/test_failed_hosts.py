@@ -128,6 +128,8 @@ def test_one_undo_rolls_back_a_run_that_was_rebuilt_after_a_failure(fleet: Fleet
         saved(tool, "past")
         words = ["snapshot", "restore", "past", "--replace-living"]
     else:
+        # Its database has then applied its whole WAL, so its revision is compared with those of the undone runs.
+        lab.shell("etcd1", "sleep 1; docker kill etcd")
         for host in ("etcd2", "etcd3"):
             lab.shell(host, "docker stop -t 1 etcd; rm -rf /var/lib/etcd/member")
         words = ["recover", "--method", "reset"]

@@ -12,7 +12,7 @@ from dataclasses import replace
 
 from fleetrecover.cluster.histories import GIVEN_UP, History
 from fleetrecover.cluster.instances import noun_for, own_container
-from fleetrecover.cluster.lineage import fork_points
+from fleetrecover.cluster.lineage import ForkPoint, fork_points
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import (
     By,
@@ -86,7 +86,7 @@ def _kept_by_a_run(survey: Survey, source: NodeFacts) -> Finding | None:
     revision = Replica.of(source).revision
     if source.log is None or revision is None or not History((source,)).exact:
         return None  # its WAL may hold more revisions than its database shows
-    further = {p.run: p.revision for p in fork_points(survey, source.log.cluster_id) if p.revision > revision}
+    further = _runs_ahead_of(revision, fork_points(survey, source.log.cluster_id))
     there = backup_advice(survey, further)
     if not there:
         return None
@@ -94,6 +94,19 @@ def _kept_by_a_run(survey: Survey, source: NodeFacts) -> Finding | None:
     return BACKUP_AHEAD.on(
         source.name, revision=revision, run=run, before=further[run], restore=there, recover=recover_from(source.name)
     )
+
+
+def _runs_ahead_of(revision: int, forks: Sequence[ForkPoint]) -> dict[str, int]:
+    """Return the revision of each run that recovered from data with writes beyond `revision`. `forks` are oldest first."""
+    ahead: dict[str, int] = {}
+    only_raised: set[int] = set()
+    for fork in forks:
+        if fork.revision > revision and fork.revision not in only_raised:
+            ahead[fork.run] = fork.revision
+        elif not fork.stands:
+            # A later run that began exactly here had no new write (test_an_undone_revision_bump_is_not_counted_as_writes).
+            only_raised.add(fork.revision + fork.bump)
+    return ahead
 
 
 def _unread_disk(survey: Survey, options: RecoverOptions) -> list[NodeFacts]:

@@ -267,6 +267,21 @@ def test_a_finished_runs_backup_is_reported_if_it_is_ahead_of_the_survivor() -> 
 
 
 @pytest.mark.parametrize(
+    ("revision", "writes", "undone", "is_refused"),
+    [(20, 0, True, False), (20, 1, True, True), (19, 0, True, True), (20, 0, False, True)],
+    ids=["only the bump", "a write after the bump", "a write before the bump", "not undone"],
+)
+def test_an_undone_revision_bump_is_not_counted_as_writes(revision, writes, undone, is_refused):
+    """A rebuild after a failed host starts from the revision that the first run has raised."""
+    raised = replace(FORK_PROOF, bump=1000)
+    rebuilt = replace(FORK_PROOF, revision=raised.served + writes)
+    state = {"undone": True, "original": False, "withdrawn": ("withdrawn",)} if undone else {}
+    run_dirs = (finished_run_dir(FIRST_RUN, raised, **state), finished_run_dir(SECOND_RUN, rebuilt, **state))
+    survivor = node(2, log(2, [(1, 3), (2, 7)]), containers=DOWN, db=database(revision, applied=10))
+    assert ("that data still exists" in best(node(1, keeps=run_dirs), survivor)) is is_refused
+
+
+@pytest.mark.parametrize(
     ("term", "written", "method", "seen", "counts"),
     [
         (MARGIN, 12, RESEED, True, False),
