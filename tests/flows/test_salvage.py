@@ -44,6 +44,7 @@ from fleetrecover.steps import AssemblePair
 from fleetrecover.survey.data_files import _read_evidence
 from fleetrecover.survey.reader import NodeReader, ReadCache
 from fleetrecover.survivor.choice import Choice, ProofKind
+from fleetrecover.util.text import version_numbers
 from tests.etcd import binaries, damage
 from tests.etcd.cluster import Cluster
 from tests.etcd.reseeding import read, seed_from
@@ -336,8 +337,8 @@ def restored_and_written_to(member, past):
         damage.restore(cluster, past.backup)
         cluster.start_all()
         damage.Client(cluster).write(2000, 3, "after")
-        # Until its first commit, the database of 3.2 lists only the old members, and salvage refuses to make a .snap from it.
-        if past.version.startswith("3.2."):
+        # Before 3.5 the database lists only the old members until its first commit, and salvage makes no .snap from that.
+        if version_numbers(past.version) < (3, 5):
             wait_until(lambda: getattr(local.inspect(member).db, "consistent_index", 0) > 1, "the first commit")
 
 
