@@ -440,6 +440,7 @@ class RecoveryRun:
             left_out=away | lost,
             failures=dict(self.failures),
             missing=conclusion.missing,
+            unhealthy=tuple(node.name for node in seen.nodes if not node.healthy),
             hosts=len(seen.nodes),
             outside=tuple(member.label for member in voting(live_seats(seen, seen.healthy)) if member.host is None),
             exit_code=_exit_code_after(conclusion) if outcome == "recovered" else 0,

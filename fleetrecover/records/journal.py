@@ -18,6 +18,7 @@ from fleetrecover import bounds
 from fleetrecover.errors import InputError
 from fleetrecover.language import _
 from fleetrecover.language.stored import templates_of, with_templates
+from fleetrecover.records._member_count import member_count
 from fleetrecover.util._secrets import without_secrets
 from fleetrecover.util.clock import now
 from fleetrecover.util.documents import OverLimit, parse_json
@@ -205,12 +206,5 @@ def summary(path: Path) -> PastRun:
         outcome=ended.get("outcome"),
         survivor=begun.get("survivor"),
         path=path,
-        members=_members(ended.get("report")),
+        members=member_count(ended.get("report")),
     )
-
-
-def _members(report: Any) -> tuple[int, int] | None:
-    if not isinstance(report, dict) or not isinstance(report.get("members"), list):
-        return None
-    there, missing = len(report["members"]), report.get("missing", report.get("left_out"))
-    return there, there + (len(missing) if isinstance(missing, list | dict) else 0)

@@ -71,6 +71,7 @@ class RecoveryReport:
     unreachable: tuple[str, ...] = field(default=(), kw_only=True)  # the other hosts in `left_out` that did not respond
     guard: str = field(default="", kw_only=True)  # why it did not continue without the hosts in `failures`
     has_backups: bool = field(default=False, kw_only=True)  # a node has one, of this run or of an earlier one
+    unhealthy: tuple[str, ...] = field(default=(), kw_only=True)  # hosts not seen healthy at the end, voters or not
 
     @property
     def keeps(self) -> bool:

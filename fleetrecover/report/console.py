@@ -397,14 +397,14 @@ def print_verification(out: Console, verification: Verification, *, whole: bool,
 
 
 def _result(report: RecoveryReport) -> str:
-    members, total = report.hosts - len(report.missing), report.hosts + len(report.outside)
     if report.outcome != "recovered" or report.judgement is None:
         return _(
             "Run {run}: {outcome}{shortfall}",
             run=report.run,
             outcome=outcome_name(report.outcome),
-            shortfall=shortfall(members, len(report.missing)),
+            shortfall=shortfall(report.hosts - len(report.missing), len(report.missing)),
         )
+    members, total = report.hosts - len({*report.missing, *report.unhealthy}), report.hosts + len(report.outside)
     if report.cause_remains:
         return _("{members} of {hosts} members are available, but the cause remains.", members=members, hosts=total)
     failed = [name for name in report.missing if any(each.node == name and not each.ok for each in report.outcomes)]

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from fleetrecover.language import _, formatted
+from fleetrecover.records._member_count import member_count
 from fleetrecover.report.outcomes import shortfall
 from fleetrecover.util.timestamps import iso
 
@@ -90,7 +91,8 @@ class Timeline:
     def shortfall(self) -> str:
         """`(1 of 3 members)` if the last session ended without some of the hosts; else empty."""
         report = self.sessions[-1].report if self.sessions else {}
-        return shortfall(len(report.get("members") or ()), len(report.get("missing") or report.get("left_out") or ()))
+        members, total = member_count(report) or (0, 0)
+        return shortfall(members, total - members)
 
 
 def restore_rows(story: Timeline) -> list[tuple[str, str]]:

@@ -14,6 +14,7 @@ import subprocess
 import pytest
 
 from fleetrecover.lab import Lab
+from tests.e2e.advice import type_lines
 from tests.e2e.conftest import Fleet
 from tests.e2e.scenes import lose_two
 from tests.e2e.tool import Ran, Tool, tree_hash
@@ -181,8 +182,8 @@ def test_a_renamed_and_a_removed_container_are_recovered_under_their_name(fleet:
         assert lab.shell(name, "docker ps --all --format '{{.Names}}'").split() == ["etcd"]
 
 
-def test_a_missing_certificate_and_an_empty_key_are_named_before_any_wait(fleet: Fleet) -> None:
-    """Both files are named before anything waits; put back, the same command ends it."""
+def test_a_missing_certificate_is_copied_and_an_empty_key_leaves_its_member_out(fleet: Fleet) -> None:
+    """No file is overwritten, so that member stays a stopped voter until the printed line has moved its key away."""
     lab, tool = fleet()
     keys = written(lab)
     key = lab.shell("etcd1", f"ls {SSL}/kube-etcd-*-key.pem").split()[0]
@@ -191,15 +192,18 @@ def test_a_missing_certificate_and_an_empty_key_are_named_before_any_wait(fleet:
     try:
         lab.kill_all_at_once(power=True)
         lab.power_on(*HOSTS)
-        refused = recover(lab, tool)
-        told = refused.out + refused.err + tool.run("diagnose").out
-        assert refused.code not in (0, 1, 21), told
-        assert f"{SSL}/kube-ca.pem" in told
-        assert key in told
+        diagnosis = tool.run("diagnose").out
+        assert f"{SSL}/kube-ca.pem" in diagnosis and key in diagnosis
+        ran = recover(lab, tool)
+        assert ran.code == 10, ran.err
+        assert "Recovered: 2 of 3 members healthy" in ran.out
+        assert "recovered (2 of 3)" in tool.run("runs").out
+        assert "recovered (2 of 3 members)" in tool.run("report", "--last").out
+        type_lines(ran.out)
+        assert_brought_back(lab, tool, keys)
     finally:
         lab.shell("etcd2", f"cp /root/ca {SSL}/kube-ca.pem")
-        lab.shell("etcd1", f"cp -p /root/key {key}")
-    assert_brought_back(lab, tool, keys)
+        lab.shell("etcd1", f"cp -p /root/key {key}; rm -f {key}.bad")
 
 
 def test_stopped_docker_daemons_are_named_without_advising_dead(fleet: Fleet) -> None:

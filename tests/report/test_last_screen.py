@@ -84,6 +84,13 @@ def test_a_repair_whose_joiner_failed_does_not_say_recovered():
     assert "Not added: n3. 2 of 3 members are healthy." in text and "Recovered" not in text
 
 
+@pytest.mark.parametrize(("missing", "unhealthy"), [((), ("n3",)), (("n3",), ()), (("n3",), ("n3",))])
+def test_only_healthy_voters_count_as_healthy_members(missing, unhealthy):
+    __, report = without("n3")
+    assert report.unhealthy == ("n3",)
+    assert "2 of 3 members healthy" in shown(replace(report, missing=missing, unhealthy=unhealthy))
+
+
 def test_a_finished_run_never_advises_the_same_command():
     """After a restore, that would discard every write since."""
     lacking = Certificate("/n.pem", "", "", "", False, (), None, None, faults=(FileFault("/n.pem", "is missing"),))
