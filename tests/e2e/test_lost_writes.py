@@ -62,6 +62,9 @@ def test_the_printed_commands_bring_back_what_only_the_lost_writes_created(
         client.put(f"/old/{name}", "old")
     client.get("/old/gone", survivor)
     for name in dead:
+        # Hashing commits the database. Before its first commit it has no applied index, and `clean` cannot place it.
+        client.get("/old/gone", name)
+        client._ask(name, "/maintenance/hash", {})
         lab.shell(name, f"cp {DATABASE} /root/db")
 
     lab.shell(survivor, "iptables -I INPUT -p tcp -m multiport --ports 2380 -j DROP")
