@@ -6,7 +6,7 @@ from typing import Any
 
 
 def member_count(report: Any) -> tuple[int, int] | None:
-    """Return how many members took part to the end, and of how many; None if the report does not say.
+    """Return (voters that were not left out, expected members), or None if the report has no member list.
 
     A host that was left out can still be a voter:
 
