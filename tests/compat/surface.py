@@ -15,6 +15,7 @@ import argparse
 import ast
 import dataclasses
 import enum
+import functools
 import importlib
 import inspect
 import json
@@ -27,7 +28,6 @@ import tomllib
 from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from functools import cache, reduce
 from pathlib import Path
 from typing import Any
 
@@ -39,6 +39,9 @@ DOCUMENTED = {
 """The Python names that the first release documented, and what they take and return."""
 WORDS = {"ssh.client": ("paramiko", "openssh"), "etcd.runtime": ("docker", "podman", "systemd", "static-pod")}
 """The inventory's keys that take one of a few words."""
+ANY_TITLE = r"\S[^\n]*"
+UNLISTED = ("step",)
+"""Commands that the manual has, and the help leaves out."""
 Dump = dict[str, Any]
 
 
@@ -66,12 +69,12 @@ class Release:
         sample = "2" if value in ("FD", "N") else value.split("|", maxsplit=1)[0]
         return self.run(*command.split(), "--help", option, *([sample] if value else [])).returncode == 0
 
-    @cache  # noqa: B019
+    @functools.cache  # noqa: B019
     def help(self, command: str) -> str | None:
         done = self.run(*command.split(), "--help")
         return done.stdout if done.returncode == 0 else None
 
-    @cache  # noqa: B019
+    @functools.cache  # noqa: B019
     def modules(self) -> dict[str, ast.Module]:
         paths = sorted(self.package.rglob("*.py"))
         names = [".".join(path.relative_to(self.package.parent).with_suffix("").parts) for path in paths]
@@ -80,11 +83,11 @@ class Release:
             for name, path in zip(names, paths, strict=True)
         }
 
-    @cache  # noqa: B019
+    @functools.cache  # noqa: B019
     def nodes(self) -> list[ast.AST]:
         return [node for tree in self.modules().values() for node in ast.walk(tree)]
 
-    @cache  # noqa: B019
+    @functools.cache  # noqa: B019
     def strings(self) -> set[str]:
         return {node.value for node in self.nodes() if isinstance(node, ast.Constant) and isinstance(node.value, str)}
 
@@ -98,9 +101,9 @@ def side_by_side(work: Any, items: Any) -> list[Any]:
 
 
 def rows(text: str, title: str) -> list[tuple[str, str]]:
-    """The terms of one section of a help, each with what is said of it."""
-    section = re.search(rf"^{title}:\n((?:  .*\n?)+)", text, re.M)
-    found = re.split(r"^  (?=\S)", section[1], flags=re.M)[1:] if section else []
+    """The terms of the sections of a help whose titles match, each with what is said of it."""
+    sections = re.findall(rf"^(?:{title}):\n((?:  .*\n?)+)", text, re.M)
+    found = [row for section in sections for row in re.split(r"^  (?=\S)", section, flags=re.M)[1:]]
     pairs = [re.split(r"  |\n", each, maxsplit=1) for each in found]
     return [(pair[0], " ".join("".join(pair[1:]).split())) for pair in pairs]
 
@@ -111,7 +114,7 @@ def command_of(text: str) -> Dump:
     usage = [] if "COMMAND" in usage else usage
     most = 99 if any("..." in word for word in usage) else len(usage)
     found: Dump = {"arguments": [sum(not word.startswith("[") for word in usage), most], "options": {}}
-    for term, said in rows(text, "Options"):
+    for term, said in (row for row in rows(text, ANY_TITLE) if row[0].startswith("-")):
         words = term.replace(",", " ").replace(" / ", " ").split()
         option = {"value": " ".join(word for word in words if not word.startswith("-"))}
         if default := re.search(r"\[default: ([^;\]]*)", said):
@@ -125,12 +128,21 @@ def command_of(text: str) -> Dump:
     return found
 
 
+def subcommands(name: str, text: str) -> list[str]:
+    if "COMMAND" not in text.partition("\n\n")[0]:
+        return []
+    listed = [term for term, _ in rows(text, ANY_TITLE) if re.fullmatch(r"[a-z][a-z-]*", term)]
+    return listed if name else [*listed, *UNLISTED]
+
+
 def commands(release: Release) -> Dump:
     found, level = {}, [""]
     while level:
         helps = dict(zip(level, side_by_side(release.help, level), strict=True))
         found |= {name: command_of(text) for name, text in helps.items() if text}
-        level = [f"{name} {below}".strip() for name, text in helps.items() for below, _ in rows(text or "", "Commands")]
+        level = [f"{name} {below}".strip() for name, text in helps.items() for below in subcommands(name, text or "")]
+    if "recover" not in found or "--dead" not in found["recover"]["options"]:
+        raise SystemExit("the layout of the help has changed, and this script no longer reads it")
     common = found[""]["options"]
     taken = side_by_side(lambda option: release.takes("runs", option, common[option]["value"]), common)
     found[""]["anywhere"] = [option for option, yes in zip(common, taken, strict=True) if yes]
@@ -239,8 +251,9 @@ def exit_code_breaks(release: Release, old: dict[str, int]) -> Iterator[str]:
 
 def inventory(release: Release) -> dict[str, list[Any]]:
     """The keys of hosts.example.toml, also those that are commented out, each with values. Addresses are ones that are none."""
-    text = (release.source / "hosts.example.toml").read_text()
-    text = re.sub(r"^# \[.*\n(#.*\n)*", "", text, flags=re.M)  # optional tables
+    text = re.sub(
+        r"^# \[.*\n(#.*\n)*", "", (release.source / "hosts.example.toml").read_text(), flags=re.M
+    )  # optional tables
     text = re.sub(r"^# (\w+ = )", r"\1", text, flags=re.M)
     example = tomllib.loads(re.sub(r"\d+(\.\d+){3}|(?<=@)[\w.-]+", "host.invalid", text))
     example["hosts"] = example["hosts"][0]
@@ -403,7 +416,7 @@ def words_of(value: ast.expr, names: dict[str, list[ast.expr]]) -> Iterator[str]
         yield from (word for each in names.get(value.id, ()) for word in words_of(each, {}))
 
 
-@cache
+@functools.cache
 def codes(release: Release) -> list[str]:
     """The codes of findings, exclusions and the like: each word that is passed as a `code`, or stands in an enum `…Code`."""
     places: dict[str, set[int]] = {}
@@ -445,7 +458,7 @@ def metrics(release: Release) -> list[str]:
 # --- Python ---
 
 
-@cache
+@functools.cache
 def imported(name: str) -> Any:
     try:
         return None if name.endswith("__main__") else importlib.import_module(name)
@@ -548,13 +561,51 @@ def callable_as(was: str, now: str) -> bool:
     )
 
 
+class Entered(BaseException):
+    """Stops a call at the first line of the function, with its parameters."""
+
+
+def as_renamed(owner: Any, path: str, was: str) -> str:
+    """`was` with the names under which a call with the old keywords arrives. No line of the function runs."""
+    value = functools.reduce(getattr, path.split("."), owner)
+    body = inspect.unwrap(value.__init__ if inspect.isclass(value) else getattr(value, "__func__", value))
+    old = ast.parse(f"def f{was.replace('=', '=0')}: ...").body[0].args
+    given = {each.arg: object() for each in (*old.args, *old.kwonlyargs)}
+
+    def stop(frame: Any, event: str, _: Any) -> None:
+        if event == "call" and frame.f_code is getattr(body, "__code__", None):
+            raise Entered(dict(frame.f_locals))
+
+    by_position = [object() for _ in old.posonlyargs] + [given.pop(name) for name in ("self",) if name in given]
+    sys.setprofile(stop)
+    try:
+        made = value(*by_position, **given)
+        made = getattr(made, "gen", made)  # a context manager's generator
+        arrived = inspect.getgeneratorlocals(made) if inspect.isgenerator(made) else {}
+    except Entered as entered:
+        arrived = entered.args[0]
+    except Exception:
+        return was
+    finally:
+        sys.setprofile(None)
+    names = {old: new for old, marker in given.items() for new, each in arrived.items() if each is marker}
+    return re.sub(r"\w+", lambda word: names.get(word[0], word[0]), was)
+
+
 def adapted_shape(module: Any, name: str) -> str:
     """The second signature that `_compat.old_arguments` gives a name: its adapter's, without the first parameter."""
-    value = reduce(lambda owner, part: getattr(owner, part, None), name.split("."), module)
+    value = functools.reduce(lambda owner, part: getattr(owner, part, None), name.split("."), module)
     adapter = getattr(value.__init__ if inspect.isclass(value) else value, "adapter", None)
     if adapter is None:
         return ""
     return shape(getattr(imported(f"{PACKAGE}._legacy.signatures"), adapter)).replace("(call,", "(")
+
+
+def takes_old_call(module: Any, name: str, was: str, now: str) -> bool:
+    """Whether a call that fits `was` still arrives: as it is, through an adapter, or under renamed keywords."""
+    if callable_as(was, now) or callable_as(was, adapted_shape(module, name)):
+        return True
+    return bool(now) and callable_as(as_renamed(module, name, was), now)
 
 
 def python_breaks(_: Release, old: Dump) -> Iterator[str]:
@@ -566,7 +617,7 @@ def python_breaks(_: Release, old: Dump) -> Iterator[str]:
             if each not in new:
                 if "." not in each or each.partition(".")[0] in new:
                     yield f"{name}:{each} is gone{'' if module else ', with its module'}"
-            elif not callable_as(was, new[each]) and not callable_as(was, adapted_shape(module, each)):
+            elif not takes_old_call(module, each, was, new[each]):
                 yield f"{name}:{each} was {was}, and is {new[each] or 'not to be called'}"
 
 
