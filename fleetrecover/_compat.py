@@ -729,6 +729,7 @@ MOVED: dict[str, dict[str, str]] = {
         "runtime.pod_manifest": "ENGINE NAME NAMESPACE REST definition etcd_in parse without_role written"
     },
     "runtime.manual": {"_legacy.endings": "copy_files"},
+    "runtime.one_cluster": {"runtime.identity": "LOOPBACK"},
     "runtime.served": {
         "runtime.one_cluster": "of_one_cluster",
         "runtime.systemd_facts": (

@@ -134,6 +134,7 @@ class Container:
     inside: str = ""  # container path of a data or WAL directory that is not on a mounted volume
     server: Server | None = None
     lacks_etcdctl: bool = field(default=False, kw_only=True)  # a service's is neither beside etcd nor on the PATH
+    writable_mounts: tuple[str, ...] = field(default=(), kw_only=True, compare=False)  # only if its settings are hidden
 
     @property
     def vanishes(self) -> bool:
@@ -602,7 +603,8 @@ class Sighting:
     ssh: str = "unknown"
     client: str = "unknown"
     peer: str = "unknown"
-    is_other_cluster: bool = False  # the etcd there has another cluster ID or another CA
+    is_this_cluster: bool = False  # what answers there is shown to be this cluster's etcd
+    is_other_cluster: bool = False  # it is shown to be something else
 
     @property
     def place(self) -> str:
@@ -611,7 +613,7 @@ class Sighting:
 
     @property
     def etcd_answers(self) -> bool:
-        """Whether one of etcd's ports is open."""
+        """Whether one of etcd's ports is open. That does not show which program listens there."""
         return "open" in (self.client, self.peer)
 
     @property
@@ -776,6 +778,8 @@ class NodeFacts:
     cgroup_drivers: tuple[tuple[str, str], ...] = field(default=(), kw_only=True)  # (file, driver), if they differ
     removed_by: str = field(default="", kw_only=True)  # the run in this workstation's journal that removed its member
     other_etcd: str = field(default="", kw_only=True)  # the path at which a future service finds another etcd version
+    unidentified: tuple[Container, ...] = field(default=(), kw_only=True)  # may be its member; never queried or changed
+    is_secondary: bool = field(default=False, kw_only=True)  # its instance called `etcd` is another cluster's
     check: DataCheck | None = None
     pair: DataPair | None = None  # where it is set, `log` and `db` are those of the pair and not of the files in place
 

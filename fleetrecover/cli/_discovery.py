@@ -53,18 +53,51 @@ def from_host(source: ClusterSource, memory: ReadCache | None = None, *, asks_ot
         raise not_reached(source.target, survey.nodes[0])
     draft = _drafted(found, source)
     if asks_others and found.snapshot is not None and draft.candidates:
-        others = _survey_of(replace(draft, rows=draft.candidates), source, logs=True)
-        return _drafted(found, source, others.nodes)
+        return _with_hosts_of_snapshot(draft, found, source)
     return draft
+
+
+def _with_hosts_of_snapshot(draft: Draft, found: _Found, source: ClusterSource) -> Draft:
+    """Survey the hosts that only the snapshot names, and draft again with them, unless their cluster may be alive."""
+    from fleetrecover import limits
+    from fleetrecover.inventory.from_node import may_be_serving
+    from fleetrecover.survey._second_opinion import ask_nodes, of_members
+    from fleetrecover.survey.collect import take_survey
+
+    assert found.snapshot is not None
+    fleet = _fleet_of(replace(draft, rows=draft.candidates), source)
+    with connected(fleet, [host.name for host in fleet.hosts]) as transport:
+        others = take_survey(fleet, transport)
+        # An open port also shows an etcd that another runtime runs, or whose host does not let us log in.
+        sightings = ask_nodes(others, transport, of_members(found.snapshot.members), limits.PORT)
+    listening = {each.address for each in sightings if each.etcd_answers}
+    serving = [node for node in others.nodes if may_be_serving(node, is_listening=node.host.address in listening)]
+    if not serving:
+        return _drafted(found, source, others.nodes)
+    hosts = ", ".join(node.host.address for node in serving)
+    state = (
+        _("the snapshot's cluster is alive on {hosts}", hosts=hosts)
+        if all(node.healthy for node in serving)
+        else _("the snapshot's cluster may be alive on {hosts}", hosts=hosts)
+    )
+    note = _(
+        "{state}, so none of its hosts is listed. To work on that cluster: `{command}`",
+        state=state,
+        command=source.command_for_host(max(serving, key=lambda node: node.reachable).host.address),
+    )
+    return replace(draft, notes=(*draft.notes, note))
 
 
 def from_file(source: ClusterSource) -> Draft:
     """Draft an inventory from a file, with the sudo and the runtime of the first of its hosts that shows an etcd."""
     from fleetrecover.cluster.instances import own_container
+    from fleetrecover.survey.collect import take_survey
 
     draft = source.read()
     say_wait(_("querying the hosts of {origin} …", origin=source.origin))
-    survey, searches = _survey_of(draft, source, logs=False), []
+    fleet, searches = _fleet_of(draft, source), []
+    with connected(fleet, [host.name for host in fleet.hosts]) as transport:
+        survey = take_survey(fleet, transport, logs=False)
     for host in (node.host for node in survey.nodes if node.reachable):
         search = _search(replace(survey.fleet, hosts=(host,)), source.instance, None).search
         if own_container(search.survey, search.survey.nodes[0]) is not None:
@@ -105,15 +138,12 @@ def _hosts(draft: Draft) -> str:
     return ", ".join(f"{row.name} ({row.address})" for row in draft.rows)
 
 
-def _survey_of(draft: Draft, source: ClusterSource, *, logs: bool) -> Survey:
+def _fleet_of(draft: Draft, source: ClusterSource) -> Fleet:
     from fleetrecover.inventory.draft import render, shared
     from fleetrecover.inventory.loader import parse_fleet
-    from fleetrecover.survey.collect import take_survey
 
     path = Path(source.origin)
-    fleet = parse_fleet(render(shared(draft), path), path)
-    with connected(fleet, [host.name for host in fleet.hosts]) as transport:
-        return take_survey(fleet, transport, logs=logs)
+    return parse_fleet(render(shared(draft), path), path)
 
 
 def _drafted(found: _Found, source: ClusterSource, others: Sequence[NodeFacts] = ()) -> Draft:
@@ -262,7 +292,6 @@ def _nothing_found(found: _Found, error: InputError) -> InputError:
 def _answering_candidates(draft: Draft, survey: Survey) -> set[str]:
     """Return the comments' addresses at which this cluster's etcd answers. The node may be the small side of a split."""
     from fleetrecover import limits
-    from fleetrecover.cluster._liveness import Contact, is_alive
     from fleetrecover.cluster.members import PEER_PORT, peer_addresses
     from fleetrecover.facts import Sighting
     from fleetrecover.survey._second_opinion import ask_nodes
@@ -276,7 +305,7 @@ def _answering_candidates(draft: Draft, survey: Survey) -> set[str]:
         found = ask_nodes(
             survey, transport, [Sighting(address=row.address, peer_port=port) for row in rows], limits.PORT
         )
-    return {each.address for each in found if is_alive(Contact.NOT_LISTED, each)}
+    return {each.address for each in found if each.is_this_cluster}
 
 
 def _default_name(node: NodeFacts) -> str:

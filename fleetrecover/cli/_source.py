@@ -85,6 +85,13 @@ class ClusterSource:
         inventory = f"{instance.partition(':')[2]}.toml"
         return shlex.join(["fleetrecover", "recover", "--from", self.origin, *other.options, "--inventory", inventory])
 
+    def command_for_host(self, address: str) -> str:
+        """Return the command that recovers the cluster of another host, with the same login and an inventory of its own."""
+        given, options = self.host(), replace(self, cluster=None, instance=None).options
+        origin = (f"{given.user}@" if given.user else "") + (f"[{address}]" if ":" in address else address)
+        origin += f":{given.port}" if given.port else ""
+        return shlex.join(["fleetrecover", "recover", "--from", origin, *options, "--inventory", f"{address}.toml"])
+
     def host(self) -> Host:
         """Parse `[user@]host[:port]`. Raises InputError."""
         from fleetrecover.model import Host

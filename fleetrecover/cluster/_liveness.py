@@ -52,5 +52,5 @@ def sighting_of(survey: Survey, host: str) -> Sighting | None:
 
 
 def living_outsiders(survey: Survey) -> dict[int, Sighting]:
-    """Return the members that are alive on hosts which the inventory lacks, by their IDs."""
+    """Return the members that are or may be alive on hosts which the inventory lacks, by their IDs."""
     return {each.member_id: each for each in survey.sightings if not each.host and is_alive(Contact.NOT_LISTED, each)}

@@ -1,13 +1,12 @@
 """Finds a node's own etcd instance (container, service or pod), its name and its restart policy.
 
-The inventory's name comes first: the host's, else `[etcd] container`. If no instance has it, the running one is used,
+The inventory's name comes first: the host's, else `[etcd] container`. If no instance has it, the cluster's other one is used,
 as with Kubespray's etcd1 and etcd2. An instance keeps its name, unless it was clearly renamed by hand (`etcd-old`):
 that one gets the inventory's name again.
 """
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 
 from fleetrecover import runtime
@@ -25,6 +24,7 @@ from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import KEPT_INFIX, Container, Definition, NodeFacts, Role, Survey, set_aside_by
 from fleetrecover.language import formatted
 from fleetrecover.model import Fleet, Host
+from fleetrecover.runtime.one_cluster import is_renamed_by_hand
 
 TRIAL = "trial-"
 """The prefix of the run ids of `diagnose --trial`. These runs clean up after themselves."""
@@ -44,9 +44,6 @@ def leftovers(node: NodeFacts, run: str | None, *, resets: bool = False) -> tupl
         and container.made_by is not None
         and not str(container.made_by).startswith(TRIAL)
     )
-
-
-_BY_HAND = re.compile(r"[-_.](old|older|bak|backup|orig|original|broken|save|saved|prev|previous|bad)([-_.]?\d*)", re.I)
 
 
 def wanted_name(fleet: Fleet, node: NodeFacts) -> str:
@@ -157,7 +154,9 @@ def future_instance(survey: Survey, node: NodeFacts, spec: Definition, image_id:
 
 
 def ambiguous_instances(fleet: Fleet, node: NodeFacts) -> tuple[Container, ...]:
-    """Return the instances with different data directories that could each be the node's own; empty if it is unambiguous."""
+    """Return the instances that could each be the node's own; empty if there is no doubt."""
+    if node.unidentified and not node.theirs:
+        return node.unidentified
     wanted = wanted_name(fleet, node)
     theirs = node.theirs
     if any(wanted in (c.name, c.kept_name) for c in theirs):
@@ -170,8 +169,7 @@ def ambiguous_instances(fleet: Fleet, node: NodeFacts) -> tuple[Container, ...]:
 def _name_of(fleet: Fleet, node: NodeFacts, container: Container) -> str:
     recorded = next((k.names[container.id] for k in node.open_keeps() if container.id in k.names), container.name)
     name, wanted = recorded.partition(KEPT_INFIX)[0], wanted_name(fleet, node)
-    by_hand = name.startswith(wanted) and _BY_HAND.fullmatch(name[len(wanted) :])
-    return wanted if by_hand else name
+    return wanted if is_renamed_by_hand(name, wanted) else name
 
 
 def _name_to_give(survey: Survey, node: NodeFacts) -> str:

@@ -8,7 +8,9 @@ from fleetrecover.cluster.instances import own_name
 from fleetrecover.commands.units import SETTINGS, can_be_named
 from fleetrecover.facts import Container, NodeFacts, Supervisor, SupervisorKind, Survey
 from fleetrecover.language import _
+from fleetrecover.model import Fleet, KubernetesSettings
 from fleetrecover.runtime import Manager, lines_about, managers_of, remakes, starts_a_program
+from fleetrecover.steps.dependents import ROLLING
 
 
 def manager_of(node: NodeFacts, container: Container) -> Manager | None:
@@ -62,6 +64,19 @@ def supervised_elsewhere(node: NodeFacts) -> tuple[tuple[Container, Manager], ..
     """Return the node's own instances that another supervisor would restart. These must not be stopped."""
     theirs = (c for c in node.containers if c.made_for is None)
     return tuple((c, manager) for c in theirs for manager in managers_of(c, node.starters) if not manager.harmless)
+
+
+def clients_to_restart(fleet: Fleet, node: NodeFacts) -> tuple[str, ...]:
+    """Return `[kubernetes] restart` for a host. By default that is the control plane, which uses the etcd called `etcd`."""
+    if node.is_secondary and fleet.kubernetes == KubernetesSettings():
+        return ()
+    return tuple(fleet.kubernetes.restart)
+
+
+def dependents_of(fleet: Fleet, node: NodeFacts) -> tuple[str, ...]:
+    """Return the names of what must stop on a host while etcd's data goes back in time. They need not exist there."""
+    snapshots = () if node.is_secondary else (ROLLING,)
+    return (*snapshots, *clients_to_restart(fleet, node))
 
 
 def names_of(survey: Survey, node: NodeFacts) -> tuple[str, ...]:

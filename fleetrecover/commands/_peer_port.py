@@ -1,9 +1,9 @@
-"""Listen on a joiner's peer port for a moment, so that the members can test their way to it before it is added."""
+"""Test a member's ports: listen on a joiner's before it is added, and ask who answers on those of an unseen member."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Collection
+from dataclasses import dataclass
 
 from fleetrecover import limits
 from fleetrecover.commands.base import Probe
@@ -33,27 +33,54 @@ def listen(port: int, connections: int) -> Probe[bool]:
     return Probe(command, lambda result: result.text.strip() in _TIMED_OUT)
 
 
-_FOREIGN_CA = re.compile(r"^verify error:num=(?:7|18|19|20|21):", re.MULTILINE)
-"""OpenSSL's errors for a certificate that the given CA has not issued (x509_vfy.h). An expired one has another number."""
 _CLUSTER_ID = re.compile(r"^X-Etcd-Cluster-ID: *([0-9a-f]{1,16})\b", re.MULTILINE | re.IGNORECASE)
+_CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----")
+_MOST_BYTES = 30_000
 
 
-def is_other_cluster(address: str, port: int, files: CertificateFiles, ours: Collection[int]) -> Probe[bool]:
-    """Read whether a peer port is shown to belong to none of the clusters `ours`. If it cannot be asked, it is not.
+@dataclass(frozen=True)
+class PortReply:
+    """What a port has answered. `certificates` are in PEM.
 
-    etcd names its cluster in a header of `/members`, also without a quorum. `files` are empty for plain HTTP.
+    `is_other_program` means that it was asked in each way that etcd could use, and did not speak TLS or name etcd.
     """
-    connect = f"bash -c 'exec 3<>\"/dev/tcp/$0/$1\"; cat >&3; cat <&3' {quote(address)} {port}"
-    if files.cert:
-        endpoint = f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
-        trust = ["-CAfile", files.ca, "-verify_return_error"] if files.ca else []
-        connect = join(
-            ["openssl", "s_client", "-quiet", "-connect", endpoint, "-cert", files.cert, "-key", files.key, *trust]
-        )
-    script = f"printf 'GET /members HTTP/1.0\\r\\n\\r\\n' | timeout {limits.PORT} {connect} 2>&1 | head -c 4000\n"
 
-    def parse(result: Result) -> bool:
-        named = _CLUSTER_ID.search(result.text)
-        return int(named[1], 16) not in ours if named else _FOREIGN_CA.search(result.text) is not None
+    cluster_id: int | None
+    certificates: bytes
+    is_other_program: bool
 
-    return Probe(Command("peer-cluster", script, timeout=limits.PORTS + limits.PORT), parse)
+
+def query_port(address: str, port: int, path: str, files: CertificateFiles, *, needs_tls: bool) -> Probe[PortReply]:
+    """Request `path` over TLS, and over plain HTTP if no certificate comes. `needs_tls` says that the members use TLS.
+
+    A peer port names its cluster in a header of `/members`, also without a quorum. A client port names etcd in `/version`.
+    OpenSSL does not verify the certificate, because it rejects some that etcd accepts.
+    """
+    endpoint = f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
+    login = ["-cert", files.cert, "-key", files.key] if files.cert else []
+    tls = join(["openssl", "s_client", "-ign_eof", "-showcerts", "-connect", endpoint, *login])
+    plain = f"bash -c 'exec 3<>\"/dev/tcp/$0/$1\" && echo CONNECTED && cat >&3 && cat <&3' {quote(address)} {port}"
+    script = (
+        "request() {\n"
+        f'  printf \'GET %s HTTP/1.0\\r\\n\\r\\n\' {quote(path)} | {{ timeout {limits.PORT} "$@" 2>&1; echo " exit $?"; }} |\n'
+        f"    head -c {_MOST_BYTES} | tr -d '\\000'\n"
+        "}\n"
+        f"reply=$(! command -v openssl >/dev/null || request {tls})\n"
+        "printf '%s\\0' \"$reply\"\n"
+        f"case $reply in *'BEGIN CERTIFICATE'*) ;; *) ! command -v bash >/dev/null || request {plain} ;; esac\n"
+    )
+
+    def parse(result: Result) -> PortReply:
+        over_tls, __, over_http = result.text.partition("\0")
+        named = _CLUSTER_ID.search(result.text.replace("\0", "\n"))
+        certificates = "\n".join(_CERTIFICATE.findall(over_tls)).encode()
+        was_asked = _has_connected(over_http) and (_has_connected(over_tls) or not needs_tls)
+        may_be_etcd = bool(certificates) or "alert" in over_tls or "etcd" in over_http.lower()
+        return PortReply(int(named[1], 16) if named else None, certificates, was_asked and not may_be_etcd)
+
+    return Probe(Command("peer-cluster", script, timeout=limits.PORTS + 2 * limits.PORT), parse)
+
+
+def _has_connected(output: str) -> bool:
+    """OpenSSL loses its buffered output if it is ended while it waits for the server."""
+    return "CONNECTED" in output or output.rstrip().endswith(tuple(f" exit {code}" for code in _TIMED_OUT))

@@ -10,7 +10,7 @@ import posixpath
 import re
 import struct
 import zlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from io import BytesIO
 from typing import Any
@@ -113,19 +113,21 @@ class DataListing:
     hold: Lease | None
     without_mount: DataDir | None = field(default=None, kw_only=True)  # `data`, if etcd does not use its absent mount
     mounted_at: str = field(default="", kw_only=True)  # the mount point above the data, unless that is /
-    is_open: bool | None = field(default=None, kw_only=True)  # an etcd has a database open there; None if none was seen
+    is_open: bool | None = field(default=None, kw_only=True)  # the member has its database open there; None if unknown
 
 
-def data_listing(path: str, wal: str = "") -> Probe[DataListing]:
+def data_listing(
+    path: str, wal: str = "", *, is_member: Callable[[tuple[str, ...]], bool] = bool
+) -> Probe[DataListing]:
     """List the data directory at `path` (the source of the container's bind mount) and its run directories.
 
-    `wal` is the separate WAL directory, if any.
+    `wal` is the separate WAL directory, if any. `is_member` tells the member's process from others by its peer URLs.
     """
     listing = node_script("data-listing.sh", p=path, wal=wal, spare=spare_root(path))
     script = function("login_facts", WHO) + FREE_KIB + listing
     return Probe(
         Command("data-listing", script, timeout=limits.LISTING, most=bounds.LISTING),
-        lambda result: parse_listing(path, result.text),
+        lambda result: parse_listing(path, result.text, is_member=is_member),
     )
 
 
@@ -158,7 +160,7 @@ def work_dir(path: str) -> Probe[WorkDir]:
     return Probe(Command("work-dir", script, timeout=limits.PEEK), parse)
 
 
-def parse_listing(path: str, text: str) -> DataListing:
+def parse_listing(path: str, text: str, *, is_member: Callable[[tuple[str, ...]], bool] = bool) -> DataListing:
     """Parse the output of `data_listing`. Raises FormatError."""
     single, several, run_dirs = _gathered(text)
     real = single.get("real", "")  # always printed first, so output without it is invalid, not empty
@@ -182,8 +184,18 @@ def parse_listing(path: str, text: str) -> DataListing:
         kept_files={posixpath.basename(run_dir["path"]): _kept_files(run_dir) for run_dir in run_dirs},
         hold=_hold(single),
         mounted_at=single.get("mounted-at", ""),
-        is_open="here" in several["open-db"] if several["open-db"] else None,
+        is_open=_is_open(several["open-db"], is_member),
     )
+
+
+def _is_open(lines: Sequence[str], is_member: Callable[[tuple[str, ...]], bool]) -> bool | None:
+    """Return whether the member's process has its database open in the data directory; None if it was not found."""
+    places = []
+    for line in lines:
+        place, __, urls = line.partition(" ")
+        if is_member(tuple(filter(None, urls.split(",")))):
+            places.append(place)
+    return "here" in places if places else None
 
 
 def _gathered(text: str) -> tuple[dict[str, str], dict[str, list[str]], list[dict[str, Any]]]:

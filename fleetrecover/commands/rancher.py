@@ -69,6 +69,6 @@ fi
 
 
 def has_member_data() -> Probe[bool]:
-    """Check whether the host has a member's data in the usual place, beside Rancher's own."""
-    script = f"[ ! -d {DEFAULT_DATA}/member ] || echo yes\n"
+    """Check whether the host may have a member's data in the default directory. It may if that cannot be entered."""
+    script = f"if [ -d {DEFAULT_DATA}/member ] || {{ [ -d {DEFAULT_DATA} ] && [ ! -x {DEFAULT_DATA} ]; }}; then echo yes; fi\n"
     return Probe(Command("other-etcd-data", script, timeout=limits.PEEK), lambda result: bool(result.text.strip()))

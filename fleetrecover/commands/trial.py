@@ -12,7 +12,7 @@ from fleetrecover.commands.ownership import copy_access
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import copied, quote
 from fleetrecover.commands.space import kib_for, unless_free
-from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
+from fleetrecover.facts import ROLE_LABEL, Role
 from fleetrecover.language import _
 from fleetrecover.model import Command
 
@@ -56,15 +56,17 @@ def copy_for_trial(paths: RunPaths, member: str, data: str, *, need: int, wal: s
 
 
 def remove_trials(cli: str, keep_root: str) -> Action:
-    """Remove the containers and copies of all trials, including interrupted ones."""
+    """Remove the containers and copies of this cluster's trials, including interrupted ones."""
     label = quote(f"label={ROLE_LABEL}={Role.QUARANTINE.value}")
-    template = quote('{{index .Config.Labels "' + RUN_LABEL + '"}}')
+    sources = quote("{{range .Mounts}} {{.Source}}{{end}}")
+    # Another cluster's trial has the same labels, but its copy is beside that cluster's data.
+    own_copy = quote(f" {keep_root}/{TRIAL_PREFIX}")
     script = "\n".join(
         [
             "set -eu",
             f"for c in $({quote(cli)} ps -aq --no-trunc --filter {label}); do",
-            f'  case "$({quote(cli)} inspect -f {template} "$c")" in',
-            f'    {TRIAL_PREFIX}*) {quote(cli)} rm -f "$c" >/dev/null ;;',
+            f'  case "$({quote(cli)} inspect -f {sources} "$c")" in',
+            f'    *{own_copy}*) {quote(cli)} rm -f "$c" >/dev/null ;;',
             "  esac",
             "done",
             f"rm -rf -- {quote(keep_root)}/{TRIAL_PREFIX}*",

@@ -7,8 +7,10 @@ from collections.abc import Sequence
 
 from fleetrecover.cluster._liveness import living_outsiders
 from fleetrecover.cluster.members import ClusterMember, live_seats, members_of
-from fleetrecover.facts import Survey
-from fleetrecover.language import _, formatted, ngettext
+from fleetrecover.diagnosis.suggestions import OnHost
+from fleetrecover.facts import Sighting, Survey
+from fleetrecover.language import _, formatted, joined, ngettext
+from fleetrecover.runtime import manual
 
 _HOST_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
 
@@ -22,17 +24,23 @@ def outsiders(survey: Survey) -> list[ClusterMember]:
 
 
 def describe_outsiders(survey: Survey, members: Sequence[ClusterMember]) -> str:
-    """Say where these members are alive."""
+    """Say where these members are alive, or may be."""
     sightings = living_outsiders(survey)
+    names = ", ".join(f"{member.label} ({sightings[member.id].address})" for member in members)
+    unidentified = _unidentified(survey, members)
+    if not unidentified:
+        witness = sightings[members[0].id].witness
+        return _("the inventory lacks {members}, whose etcd answers {node}", members=names, node=witness)
     return _(
-        "the inventory lacks {members}, whose etcd answers {node}",
-        members=", ".join(f"{member.label} ({sightings[member.id].address})" for member in members),
-        node=sightings[members[0].id].witness,
+        "the inventory lacks {members}. A program that could not be identified answers {node} on etcd's port at {addresses}",
+        members=names,
+        node=unidentified[0].witness,
+        addresses=", ".join(each.address for each in unidentified),
     )
 
 
 def inventory_advice(survey: Survey, members: Sequence[ClusterMember]) -> str:
-    """Return the entries that add these members' hosts to the inventory."""
+    """Return the entries that add these members' hosts to the inventory, and the way past a stranger at an address."""
     sightings, taken = living_outsiders(survey), {node.name for node in survey.nodes}
     entries = ""
     for member in members:
@@ -45,4 +53,19 @@ def inventory_advice(survey: Survey, members: Sequence[ClusterMember]) -> str:
         "add these entries to hosts.toml, in place of hosts that they have replaced. Then run `fleetrecover diagnose`",
         len(members),
     )
+    if unidentified := _unidentified(survey, members):
+        # Every reachable node is asked, so each needs the rule.
+        rule = manual.drop_packets_to([each.address for each in unidentified])
+        commands = [formatted("`{}`", OnHost(survey.fleet, node.host, rule)) for node in survey.nodes if node.reachable]
+        advice = _(
+            "if you are sure that another machine has that address now, hide it with {commands}, then run the same "
+            "command again. The same rule with -D in place of -I removes it. Otherwise {advice}",
+            commands=joined(_(" and "), commands),
+            advice=advice,
+        )
     return formatted("{}{}", advice, entries)
+
+
+def _unidentified(survey: Survey, members: Sequence[ClusterMember]) -> list[Sighting]:
+    sightings = living_outsiders(survey)
+    return [sightings[member.id] for member in members if not sightings[member.id].is_this_cluster]

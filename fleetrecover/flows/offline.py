@@ -42,7 +42,7 @@ from fleetrecover.util.files import read_bytes
 from fleetrecover.util.text import dumps
 
 KIND = "fleetrecover-survey"
-SCHEMA = 9
+SCHEMA = 10
 """Version 2 added facts that version 1 readers reject, and is planned with today's defaults (see `plan_of`). Version 3 has
 the result of the check for damage, which earlier files lack. Versions 4 to 9 added facts that earlier readers reject.
 """

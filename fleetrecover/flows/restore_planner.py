@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from fleetrecover import __version__, steps as s
+from fleetrecover import __version__
 from fleetrecover.apply.actions import read_bundle
 from fleetrecover.apply.distributions import provided_tools
 from fleetrecover.apply.events import Events
@@ -22,6 +22,7 @@ from fleetrecover.cluster.obstacles import cannot_run
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.cluster.runs import find_open_run
+from fleetrecover.cluster.supervisors import dependents_of
 from fleetrecover.commands.kubernetes import EncryptionKeys, encryption_keys
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.restore import RestoreState, RestoreTool, restore_state
@@ -293,10 +294,10 @@ class RestorePlanner:
 
     def neighbours(self, survey: Survey) -> dict[str, tuple[str, ...]]:
         """Return the containers that depend on etcd, by host."""
-        names = (s.ROLLING, *self.means.fleet.kubernetes.restart)
         hosts = [node.host for node in survey.nodes if node.accessible]
 
         def look(host: Any) -> Any:
+            names = dependents_of(self.means.fleet, survey.node(host.name))
             return NodeReader(host, self.means.transport).read(runtime_of(survey.fleet, host).neighbours(names))
 
         found = _good(look_at(hosts, look))

@@ -8,10 +8,11 @@ from dataclasses import replace
 from fleetrecover.cluster.members import host_of_url, own_id
 from fleetrecover.errors import InputError
 from fleetrecover.etcd.membership import Member
-from fleetrecover.facts import Container, NodeFacts
+from fleetrecover.facts import AWAITS_QUORUM, Container, NodeFacts
 from fleetrecover.inventory.draft import Draft, HostRow, unique_name
 from fleetrecover.language import _, formatted, joined
 from fleetrecover.runtime import is_rancher
+from fleetrecover.runtime.identity import Belongs, ClusterIdentity, SnapshotHost, belongs_to_cluster
 
 _THIS_HOST = ("localhost", "127.0.0.1", "::1", "0.0.0.0")
 
@@ -70,14 +71,29 @@ def from_snapshot(
     """Draft the inventory of a node that has no etcd, but a snapshot.
 
     That snapshot's members become comments, unless they are among `others` and are empty or have such a member's data.
+    If one of `others` may be serving, all become comments.
     """
     row = HostRow(unique_name(node.hostname or node.host.address, set()), node.host.address)
     note = _("{host}: given with --from. It has no etcd data, but the snapshot {name}", host=row.name, name=snapshot)
     draft = Draft(cluster, (row,), ssh=_login(node), notes=(note,), snapshot=snapshot)
     named = _addresses((member.name, member.peer_urls) for member in members)
-    taking_part = {each.host.address for each in others if _is_empty(each) or own_id(each) in {m.id for m in members}}
+    identity = ClusterIdentity(member_ids=frozenset(member.id for member in members))
+    answers = {}
+    for other in others:
+        host = SnapshotHost(may_be_serving=may_be_serving(other), is_empty=_is_empty(other), member_id=own_id(other))
+        answers[other.host.address] = belongs_to_cluster(host, identity)
+    taking_part = [] if Belongs.NO in answers.values() else [each for each in answers if answers[each] is Belongs.YES]
     draft = _with_hosts(draft, named, taking_part, _("named by the snapshot"))
     return _with_candidates(draft, node, named, _("snapshot {name}", name=snapshot))
+
+
+def may_be_serving(node: NodeFacts, *, is_listening: bool = False) -> bool:
+    """Return whether a host has a running etcd that is not known to lack a leader. `is_listening`: its port is open."""
+    if node.status is not None:
+        return node.status.healthy or node.status.leader_id != 0
+    if node.status_problem is not None and node.status_problem.kind == AWAITS_QUORUM:
+        return False
+    return is_listening or bool(node.up)
 
 
 def _is_empty(node: NodeFacts) -> bool:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from fleetrecover.cluster.bumps import MAX_LUA_REVISION, bump_for, highest_served
 from fleetrecover.cluster.options import Remedy
+from fleetrecover.cluster.supervisors import clients_to_restart
 from fleetrecover.commands.schedule import BUMP_STEP
 from fleetrecover.facts import NodeFacts, RunDir
 from fleetrecover.language import _
@@ -83,7 +84,7 @@ def note_unused_amount(ctx: PlanContext, bump: int) -> None:
 
 def restart_clients(ctx: PlanContext, node: NodeFacts) -> list[Step]:
     """Return the steps that restart `[kubernetes] restart` on a node, if it is too late for a bump that was needed."""
-    names = tuple(ctx.survey.fleet.kubernetes.restart)
+    names = clients_to_restart(ctx.survey.fleet, node)
     if ctx.revision is None or ctx.revision.action is not RevisionAction.RESTART or not names:
         return []
     return [StopNeighbours(*ctx.where(node), names), StartNeighbours(*ctx.where(node), names)]

@@ -19,7 +19,7 @@ from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.run_data import moves
 from fleetrecover.cluster.runs import kind_of, run_of
-from fleetrecover.cluster.supervisors import cannot_hold, made_by_unit, units_of
+from fleetrecover.cluster.supervisors import cannot_hold, dependents_of, made_by_unit, units_of
 from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths
 from fleetrecover.commands.restore import RestoreState
 from fleetrecover.facts import RESTORE, Container, NodeFacts, Proof, RunDir, Survey, set_aside_by
@@ -383,7 +383,8 @@ def _stop_clients(survey: Survey, node: NodeFacts, run: str, todo: Sequence[Node
     kept = [(each, run_dir) for each in todo if (run_dir := each.keep(run)) is not None]
     if not (kind == RESTORE or _was_bumped(survey, run)) or not any(moves(*each) for each in kept):
         return []
-    return [StopNeighbours(node.name, *where(node, run), (ROLLING, *survey.fleet.kubernetes.restart))]
+    names = dependents_of(survey.fleet, node)
+    return [StopNeighbours(node.name, *where(node, run), names)] if names else []
 
 
 def _stop(survey: Survey, node: NodeFacts, run: str, starting: StartOrder) -> list[Step]:

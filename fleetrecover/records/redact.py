@@ -265,7 +265,8 @@ def _users(fleet: Fleet) -> set[str]:
 
 
 def _registries(survey: Survey) -> set[str]:
-    images = {image for node in survey.nodes for image in (*node.images, *(c.image for c in node.containers))}
+    images = {image for node in survey.nodes for image in node.images}
+    images |= {each.image for node in survey.nodes for each in (*node.containers, *node.unidentified)}
     first = {image.partition("/")[0] for image in images if "/" in image}
     hosts = {each.partition(":")[0] for each in first if "." in each or ":" in each}
     return {each for each in hosts if each not in PUBLIC and not is_address(each) and not each.startswith("sha256")}

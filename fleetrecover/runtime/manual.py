@@ -46,6 +46,16 @@ def rename(hand: ManualCommands, *names: tuple[str, str]) -> str:
     return _all(*(hand.rename(old, new) for old, new in names))
 
 
+def drop_packets_to(addresses: Sequence[str]) -> str:
+    """Make these addresses silent for the host, until the rules are deleted or the host reboots."""
+    return _all(
+        *(
+            join(["ip6tables" if ":" in each else "iptables", "-I", "OUTPUT", "-d", each, "-j", "DROP"])
+            for each in addresses
+        )
+    )
+
+
 def retire(hand: ManualCommands, name: str, to: str) -> str:
     """Stop a container for good and rename it, so that another can take its place."""
     return _all(stop(hand, name, for_good=True), hand.rename(name, to))

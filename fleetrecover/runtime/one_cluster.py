@@ -1,113 +1,153 @@
-"""Select the etcd instances on a host that belong to the cluster in the inventory.
-
-A host may run other etcds: a workload's pod, another application's container, Kubespray's etcd-events. They are left
-out of the survey, so nothing reports, stops, renames or deletes them.
-"""
+"""Find the instances that the inventory names. `runtime.identity` judges every other etcd against them."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
-from urllib.parse import urlsplit
+import re
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
 
-from fleetrecover.facts import Container
+from fleetrecover._compat import keep_old_names
+from fleetrecover.commands.paths import DEFAULT_DATA
+from fleetrecover.facts import Container, Role
+from fleetrecover.runtime.identity import (
+    Belongs,
+    ClusterIdentity,
+    belongs_to_cluster,
+    cluster_urls,
+    has_known_settings,
+    is_workload,
+)
 from fleetrecover.runtime.rancher_container import is_rancher
 
-LOOPBACK = ("127.0.0.1", "::1", "localhost")
+DEFAULT_NAME = "etcd"
+"""The name of the container or unit if the inventory sets none."""
+
+_BY_HAND = re.compile(r"[-_.](old|older|bak|backup|orig|original|broken|save|saved|prev|previous|bad)([-_.]?\d*)", re.I)
+
+
+def is_renamed_by_hand(name: str, wanted: str) -> bool:
+    """Return whether a name is what an operator would rename the instance `wanted` to, such as `etcd-old`."""
+    return name.startswith(wanted) and _BY_HAND.fullmatch(name[len(wanted) :]) is not None
+
+
+def is_variant_of(name: str, wanted: str) -> bool:
+    """Return whether a name differs from `wanted` only in its numbers, or because it was renamed by hand.
+
+    >>> [is_variant_of(name, "etcd") for name in ("etcd", "etcd2", "etcd-old", "etcd-events")]
+    [True, True, True, False]
+    """
+    return re.sub(r"[-_]?\d+", "", name) == re.sub(r"[-_]?\d+", "", wanted) or is_renamed_by_hand(name, wanted)
 
 
 def of_one_cluster(
     found: tuple[Container, ...], wanted: str, mounts: Mapping[str, Sequence[str]] | None = None
 ) -> tuple[Container, ...]:
-    """Return the instance that the inventory names, those of a run, and those that share its data or peer port.
+    """Return a host's instances without those that its own list already shows to be another cluster's.
 
-    If none has that name, any could be the member, except a workload's pod. `mounts` maps an instance's id to the host
-    paths that it can write to, which are used if its data directory is unknown.
+    The survey judges the rest, once it knows the other hosts and the runs beside the data. `mounts` maps an instance's id
+    to the host paths that it can write to.
     """
-    named = [one for one in found if wanted in (one.name, one.kept_name)]
-    if not named:
-        return tuple(one for one in found if _ours(one) or not _workload(one))
-    return tuple(one for one in found if one in named or _ours(one) or _conflicts(one, named, mounts or {}))
+    found = tuple(_with_mounts(one, mounts or {}) for one in found)
+    cluster = ClusterIdentity(local=_named(found, wanted))
+
+    def may_belong(one: Container) -> bool:
+        if one.made_by is not None or one.kept_name is not None:
+            return True
+        return belongs_to_cluster(one, cluster) is Belongs.YES if cluster.local else not is_workload(one)
+
+    return tuple(filter(may_belong, found))
+
+
+def identify_cluster(
+    found: Mapping[str, tuple[Container, ...]],
+    wanted: Mapping[str, str],
+    *,
+    pinned: Collection[str] = (),
+    has_default_data: bool = False,
+) -> dict[str, ClusterIdentity]:
+    """Return the cluster's identity as each host sees it. `found` has the instances, and `wanted` their name, by host.
+
+    `pinned` are the hosts whose own table in the inventory has that name. `has_default_data` says that a host has a
+    member's data in the default directory.
+    """
+    members = {host: _named(instances, wanted[host]) for host, instances in found.items()}
+    if not any(members.values()):
+        members = _implied_members(found, wanted, pinned, has_default_data=has_default_data)
+    return {
+        host: ClusterIdentity(
+            local=members[host],
+            remote=tuple(one for other in found if other != host for one in members[other]),
+            is_pinned=host in pinned,
+        )
+        for host in found
+    }
 
 
 def across_hosts(
     found: Mapping[str, tuple[Container, ...]], wanted: Mapping[str, str]
 ) -> dict[str, tuple[Container, ...]]:
-    """Return the instances by host. On a host where none has the inventory's name, keep those that match the other
-    members.
+    """Return the instances that belong to the cluster, by host, as far as their definitions show it."""
+    identities = identify_cluster(found, wanted)
+    return {host: select_instances(found[host], identities[host], Belongs.YES) for host in found}
 
-    This keeps an unrelated etcd from being taken for the member on a host whose own container was removed.
+
+def select_instances(found: Sequence[Container], cluster: ClusterIdentity, answer: Belongs) -> tuple[Container, ...]:
+    """Return the instances for which `belongs_to_cluster` gives this answer."""
+    return tuple(one for one in found if belongs_to_cluster(one, cluster) is answer)
+
+
+def _with_mounts(instance: Container, mounts: Mapping[str, Sequence[str]]) -> Container:
+    if has_known_settings(instance) or instance.id not in mounts:
+        return instance
+    return replace(instance, writable_mounts=tuple(mounts[instance.id]))
+
+
+def _named(found: Sequence[Container], wanted: str) -> tuple[Container, ...]:
+    return tuple(one for one in found if wanted in (one.name, one.kept_name))
+
+
+def _implied_members(
+    found: Mapping[str, tuple[Container, ...]],
+    wanted: Mapping[str, str],
+    pinned: Collection[str],
+    *,
+    has_default_data: bool,
+) -> dict[str, tuple[Container, ...]]:
+    """Return the instances that the inventory means, although no host has one of that name; none if that is in doubt.
+
+    An inventory that sets no name means the only cluster on its hosts, such as Kubespray's etcd1, etcd2 and etcd3.
     """
-    named = {host: [one for one in all_ if wanted[host] in (one.name, one.kept_name)] for host, all_ in found.items()}
-    members = [one for all_ in named.values() for one in all_ if _known(one)]
-    networked = any(_cluster_urls(one) for all_ in found.values() for one in all_)
+    has_peers = any(cluster_urls(one) for instances in found.values() for one in instances)
 
-    def belongs(one: Container, name: str) -> bool:
-        if _ours(one) or _conflicts(one, members, {}):
-            return True
+    def fits(one: Container, host: str) -> bool:
+        if one.made_for is Role.QUARANTINE or is_workload(one):
+            return False
+        if wanted[host] != DEFAULT_NAME:
+            return is_variant_of(one.given_name, wanted[host])
+        if host in pinned:
+            return one.data_path == DEFAULT_DATA
         if is_rancher(one.spec):
             return len(found) == 1  # it never has peers
-        if not _known(one):
-            return not members or one.network == "host" or one.name.startswith(name)
-        if not members:
-            return not networked or bool(_cluster_urls(one))
-        return any(_cluster_urls(one) & _cluster_urls(each) for each in members)
+        return not has_peers or bool(cluster_urls(one)) or not has_known_settings(one)
 
-    return {
-        host: all_ if named[host] else tuple(one for one in all_ if belongs(one, wanted[host]))
-        for host, all_ in found.items()
-    }
-
-
-def _ours(one: Container) -> bool:
-    return one.made_by is not None or one.kept_name is not None
+    members = {host: tuple(one for one in instances if fits(one, host)) for host, instances in found.items()}
+    candidates = [one for instances in members.values() for one in instances]
+    # Data that none of them uses may be that of the real members, whose containers were removed.
+    has_unused_data = has_default_data and all(one.data_path != DEFAULT_DATA for one in candidates)
+    if has_unused_data or not _are_one_cluster(candidates):
+        return dict.fromkeys(found, ())
+    return members
 
 
-def _known(one: Container) -> bool:
-    return one.config is not None and not one.config.scripted
+def _are_one_cluster(instances: Sequence[Container]) -> bool:
+    """Return whether names, data paths or peer URLs tie each instance to the first, directly or through others."""
+    tied, rest = list(instances[:1]), list(instances[1:])
+    for member in tied:  # the list grows
+        cluster = ClusterIdentity(remote=(member,))
+        peers = [*_named(rest, member.given_name), *select_instances(rest, cluster, Belongs.YES)]
+        tied += [one for one in rest if one in peers]
+        rest = [one for one in rest if one not in peers]
+    return not rest
 
 
-def _workload(one: Container) -> bool:
-    """Whether a kubelet runs it for a pod that is not static. The UID of a static pod is a hash, without dashes."""
-    namespace = one.labels.get("io.kubernetes.pod.namespace", "kube-system")
-    return namespace != "kube-system" or "-" in one.labels.get("io.kubernetes.pod.uid", "")
-
-
-def _conflicts(one: Container, members: Collection[Container], mounts: Mapping[str, Sequence[str]]) -> bool:
-    """Whether it uses the data directory, the peer URL or the host's peer port of one of the members."""
-    return any(
-        _share_data(one, member, mounts)
-        or _peer_ports(one) & _peer_ports(member)
-        or _routable(one.peer_urls) & _routable(member.peer_urls)
-        for member in members
-    )
-
-
-def _share_data(one: Container, other: Container, mounts: Mapping[str, Sequence[str]]) -> bool:
-    if _known(one) and _known(other):
-        return bool({one.data_path, one.wal_path} & {other.data_path, other.wal_path} - {None})
-    first, second = (
-        [
-            f"{path.rstrip('/')}/"
-            for path in (each.data_path, *(() if _known(each) else mounts.get(each.id, ())))
-            if path
-        ]
-        for each in (one, other)
-    )
-    return any(a.startswith(b) or b.startswith(a) for a in first for b in second)
-
-
-def _routable(urls: Iterable[str]) -> set[str]:
-    return {url for url in urls if urlsplit(url).hostname not in LOOPBACK}
-
-
-def _peer_ports(one: Container) -> set[int | None]:
-    """Return the host ports on which it listens for other hosts."""
-    if one.config is None or one.network != "host":
-        return set()
-    return {urlsplit(url).port for url in _routable(one.config.listen_peer_urls)}
-
-
-def _cluster_urls(one: Container) -> set[str]:
-    """Return its own peer URLs and those of its initial cluster, without loopback addresses."""
-    listed = one.config.initial_cluster.values() if one.config is not None else ()
-    return _routable([*one.peer_urls, *(url for urls in listed for url in urls)])
+keep_old_names(__name__)

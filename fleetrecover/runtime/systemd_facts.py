@@ -20,7 +20,7 @@ from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Server
 from fleetrecover.language import _, formatted
 from fleetrecover.runtime.base import Read
 from fleetrecover.runtime.distributions import server_of
-from fleetrecover.runtime.one_cluster import LOOPBACK
+from fleetrecover.runtime.identity import LOOPBACK
 from fleetrecover.systemd import settings
 from fleetrecover.systemd.unit import UnitSpec
 from fleetrecover.util.codec import decode, encode

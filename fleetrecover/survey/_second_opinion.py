@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
+from datetime import UTC, datetime
 from ipaddress import ip_address
 
 from fleetrecover import limits
 from fleetrecover.cluster._liveness import NO_GREETING, contact_of, is_alive, sighting_of
 from fleetrecover.cluster.instances import files_on_host, own_of
 from fleetrecover.cluster.members import PEER_PORT, addresses_of, host_of_url, locate_members, port_of_url
-from fleetrecover.commands._peer_port import is_other_cluster
-from fleetrecover.commands.evidence import CertificateFiles, ports
-from fleetrecover.errors import FormatError, RemoteError, Unreachable
+from fleetrecover.commands._peer_port import query_port
+from fleetrecover.commands.evidence import CertificateBytes, certificates, ports
+from fleetrecover.errors import RemoteError, Unreachable
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import NodeFacts, Problem, Sighting, Survey
 from fleetrecover.inventory.draft import gateway_of
@@ -20,11 +21,14 @@ from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import look_at
 from fleetrecover.remote.reach import NotReady
+from fleetrecover.runtime.identity import Belongs, ClusterIdentity, Listener, belongs_to_cluster
 from fleetrecover.survey.reader import NodeReader, ReadCache
 from fleetrecover.util._background import in_background
 
 _SSH_PORT = 22
 _CLIENT_PORT = 2379
+_UNGREETED = (NO_GREETING, Unreachable.kind, None)
+"""The kinds of problem of a host that has not greeted us. One that is still waited for has none."""
 
 
 # --- whom to ask about ---
@@ -35,7 +39,7 @@ def unseen_members(survey: Survey, *, only_doubtful: bool) -> list[Sighting]:
 
     With `only_doubtful`, return only the hosts for which something accepted the connection.
     """
-    kinds = (NO_GREETING,) if only_doubtful else (NO_GREETING, Unreachable.kind, None)
+    kinds = (NO_GREETING,) if only_doubtful else _UNGREETED
     hosts = [node.name for node in survey.nodes if not node.reachable and _kind(node) in kinds]
     return [*of_hosts(survey, hosts), *(() if only_doubtful else _outsiders(survey))]
 
@@ -81,6 +85,12 @@ def _voters(survey: Survey) -> Iterator[tuple[Member, str | None]]:
                 yield member, hosts[member.id]
 
 
+def of_members(members: Sequence[Member]) -> list[Sighting]:
+    """Return where to look for these members."""
+    places = [_of_member(member) for member in members if member.peer_urls]
+    return [each for each in places if each.address and not _is_loopback(each.address)]
+
+
 def _of_member(member: Member) -> Sighting:
     return Sighting(
         address=host_of_url(member.peer_urls[0]),
@@ -117,9 +127,11 @@ def ask_nodes(
     return [max(several, key=_clarity) for several in by_place if several]
 
 
-def _clarity(sighting: Sighting) -> tuple[int, int, int]:
+def _clarity(sighting: Sighting) -> tuple[int, ...]:
+    """Order the witnesses' answers. One that has reached a port counts for more than one that a filter has stopped."""
     answers = (sighting.ssh, sighting.client, sighting.peer)
-    return answers.count("open"), answers.count("refused"), answers.count("silent")
+    opened, refused, silent = (answers.count(each) for each in ("open", "refused", "silent"))
+    return sighting.is_this_cluster, opened, sighting.is_other_cluster, refused, silent
 
 
 def _try_ports(reader: NodeReader, places: Sequence[Sighting], seconds: float) -> Iterator[Sighting]:
@@ -140,20 +152,52 @@ def _try_ports(reader: NodeReader, places: Sequence[Sighting], seconds: float) -
 
 
 def _identified(survey: Survey, reader: NodeReader, witness: NodeFacts, sighting: Sighting) -> Sighting:
-    """Add whether the etcd that answers belongs to another cluster than any that the hosts have data of."""
-    ours = {each.cluster_id for node in survey.nodes for each in (node.log, node.status) if each is not None}
-    own = own_of(survey.fleet, witness)
-    if sighting.peer != "open" or not ours or own is None or own.config is None:
+    """Add whether what answers on etcd's ports is this cluster's etcd, as far as the witness can find out."""
+    if not sighting.etcd_answers:
         return sighting
-    config, files = own.config, CertificateFiles("", "", "")
-    if config.peer_cert_file:
-        named = (config.peer_cert_file, config.peer_key_file, config.peer_ca_file)
-        files = files_on_host(survey.fleet, witness.host, own, *named)
+    listener, __ = reader.tried("peer-cluster", lambda: _query_listener(survey, reader, witness, sighting))
+    ids = frozenset(each.cluster_id for node in survey.nodes for each in (node.log, node.status) if each is not None)
+    answer = belongs_to_cluster(listener or Listener(), ClusterIdentity(cluster_ids=ids))
+    return replace(sighting, is_this_cluster=answer is Belongs.YES, is_other_cluster=answer is Belongs.NO)
+
+
+def _query_listener(survey: Survey, reader: NodeReader, witness: NodeFacts, sighting: Sighting) -> Listener:
+    """Query the peer port, or else the client port, with the witness's own certificate for that port."""
+    own = own_of(survey.fleet, witness)
+    if own is None or own.config is None:
+        return Listener()
+    config = own.config
+    if sighting.peer == "open":
+        port, path, urls = sighting.peer_port, "/members", config.listen_peer_urls
+        names = (config.peer_cert_file, config.peer_key_file, config.peer_ca_file)
+    else:
+        port, path, urls = sighting.client_port, "/version", config.listen_client_urls
+        names = (config.cert_file, config.key_file, config.ca_file)
+    files = files_on_host(survey.fleet, witness.host, own, *names)
+    query = query_port(sighting.address, port, path, files, needs_tls=any(url.startswith("https") for url in urls))
+    own_files = certificates([files] if files.cert else [])
     try:
-        is_other = reader.read(is_other_cluster(sighting.address, sighting.peer_port, files, ours))
-    except (FormatError, RemoteError):
-        return sighting  # nothing shows that it is another cluster's
-    return replace(sighting, is_other_cluster=is_other)
+        reader.foresee([query, own_files])
+        reply, ours = reader.read(query), reader.read(own_files)
+    except RemoteError:
+        return Listener()
+    # A hung etcd is mute too, but it has its peer port open. A filter may hide that port.
+    is_no_etcd = reply.is_other_program and sighting.peer == "refused"
+    return Listener(
+        cluster_id=reply.cluster_id,
+        is_signed_by_our_ca=_check_signature(reply.certificates, ours[0]) if ours else None,
+        is_etcd=False if is_no_etcd else None,
+    )
+
+
+def _check_signature(theirs: bytes, ours: CertificateBytes) -> bool | None:
+    """Return whether the witness's CA has signed a certificate; None unless it has signed the witness's own."""
+    from fleetrecover.cluster.certificates import read_certificate  # noqa: PLC0415 - cryptography is slow to import
+
+    now = datetime.now(UTC)
+    if not theirs or not read_certificate(ours, now).ca_matches:
+        return None
+    return read_certificate(replace(ours, cert=theirs), now).ca_matches
 
 
 def ask_once(survey: Survey, transport: Transport, memory: ReadCache, *, only_doubtful: bool) -> list[Sighting]:
@@ -183,7 +227,8 @@ def ask_again(survey: Survey, transport: Transport, earlier: Sequence[Sighting])
 
 def with_second_opinion(survey: Survey, sightings: Sequence[Sighting]) -> Survey:
     """Return the survey in which each host that has not greeted us is either unreachable, or alive and not ready."""
-    unseen = {node.name for node in survey.nodes if not node.accessible}
+    # A host that was late was asked about too, and may have greeted us since.
+    unseen = {node.name for node in survey.nodes if not node.reachable and _kind(node) in _UNGREETED}
     survey = replace(survey, sightings=tuple(each for each in sightings if not each.host or each.host in unseen))
     return replace(survey, nodes=tuple(_judged(survey, node) for node in survey.nodes))
 
@@ -212,11 +257,11 @@ def _alive(fleet: Fleet, problem: Problem, sighting: Sighting | None) -> Problem
     message, hint = problem.message, problem.hint
     if sighting is None:
         return Problem(NotReady.kind, message, hint)
-    if sighting.etcd_answers:
+    if sighting.is_this_cluster:
         message = _("{problem}, but its etcd answers the other nodes", problem=message)
     elif sighting.ssh == "open":
         message = _("{problem}, but its SSH port answers {node}", problem=message, node=sighting.witness)
-    elif sighting.peer == "refused":
+    elif sighting.etcd_answers or sighting.peer == "refused":
         message = _("{problem}, but its address answers {node}", problem=message, node=sighting.witness)
     if sighting.ssh == "open":
         hint = _(

@@ -33,7 +33,6 @@ from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, ReportingTransport, Transport
 from fleetrecover.remote import look_at
 from fleetrecover.remote.fanout import Lookout
-from fleetrecover.runtime import across_hosts, wanted_name
 from fleetrecover.survey._second_opinion import ask_again, ask_once, with_second_opinion
 from fleetrecover.survey.addresses import with_etcd_addresses
 from fleetrecover.survey.binaries import read_binaries
@@ -46,6 +45,7 @@ from fleetrecover.survey.node import (
     surroundings_probes,
     with_surroundings,
 )
+from fleetrecover.survey.other_clusters import read_identities, with_own_instances, without_other_starters
 from fleetrecover.survey.prerequisites import (
     prerequisite_probes,
     with_donors,
@@ -271,7 +271,9 @@ def _look(fleet: Fleet, transport: Transport, logs: bool, memory: ReadCache, loo
         return node
 
     first = lookout.look_at(fleet.hosts, begin)
-    looked = _without_other_clusters(fleet, [node for node in first.values() if isinstance(node, NodeFacts)])
+    listed = {name: node for name, node in first.items() if isinstance(node, NodeFacts)}
+    identities = read_identities(fleet, list(listed.values()), readers)
+    looked = {name: with_own_instances(node, node.containers, identities[name]) for name, node in listed.items()}
     default = next(
         (places for node in looked.values() if (places := _places(fleet, node)) is not None), (DEFAULT_DATA, "")
     )
@@ -284,6 +286,12 @@ def _look(fleet: Fleet, transport: Transport, logs: bool, memory: ReadCache, loo
         if reader is None:  # a node that is read again gets a new reader, without cached results
             reader = NodeReader(host, transport)
         places = _places(fleet, node) or memory.places.get(node.name, default)
+
+        def read_own_member(cache: ReadCache | None) -> NodeFacts:
+            member = read_member(fleet, reader, node, places, cache)
+            # Only now are the runs beside the data known, and with them the containers that they have made.
+            return with_own_instances(member, listed[host.name].containers, identities[host.name])
+
         if logs:
             soon = (
                 *memory.probes(node.name),
@@ -294,12 +302,13 @@ def _look(fleet: Fleet, transport: Transport, logs: bool, memory: ReadCache, loo
                 *memory.along,
             )
             reader.foresee([*soon, *probes_to_prefetch(fleet, reader, node, places)])
-            seen = with_surroundings(fleet, reader, read_member(fleet, reader, node, places, memory), peers)
+            seen = with_surroundings(fleet, reader, read_own_member(memory), peers)
+            seen = without_other_starters(fleet, reader, seen, identities[host.name])
             seen = with_causes(fleet, reader, with_prerequisites(fleet, reader, seen, own_of(fleet, node)))
             seen = with_symptoms(fleet, reader, seen)
         else:
             reader.foresee(probes_to_prefetch(fleet, reader, node, places))
-            seen = read_member(fleet, reader, node, places, None)
+            seen = read_own_member(None)
         memory.note(reader, logs=logs)
         return seen
 
@@ -311,13 +320,6 @@ def _look(fleet: Fleet, transport: Transport, logs: bool, memory: ReadCache, loo
         )
     nodes = [_row(host, second.get(host.name, first.get(host.name)), looked.get(host.name)) for host in fleet.hosts]
     return with_local_host_names(Survey(fleet, tuple(nodes), now(), binaries=read_binaries(fleet.etcd.binaries)))
-
-
-def _without_other_clusters(fleet: Fleet, nodes: Sequence[NodeFacts]) -> dict[str, NodeFacts]:
-    """Return the nodes by name, each with only the etcd instances that can belong to this cluster."""
-    wanted = {node.name: wanted_name(fleet, node.host) for node in nodes}
-    kept = across_hosts({node.name: node.containers for node in nodes}, wanted)
-    return {node.name: replace(node, containers=kept[node.name]) for node in nodes}
 
 
 def read_again(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import posixpath
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -20,6 +20,8 @@ from fleetrecover.facts import (
     FORBIDDEN,
     IN_CONTAINER,
     UNMOUNTED,
+    UNREAD,
+    Container,
     DataDir,
     NodeFacts,
     Problem,
@@ -29,6 +31,8 @@ from fleetrecover.language import _
 from fleetrecover.model import Fleet
 from fleetrecover.runtime import Listed, runtime_of, starters, wanted_name
 from fleetrecover.runtime._definitions import passwords_of_definition
+from fleetrecover.runtime.identity import Belongs, ClusterIdentity, RunningProcess, belongs_to_cluster
+from fleetrecover.runtime.one_cluster import DEFAULT_NAME, is_variant_of
 from fleetrecover.survey.data_files import files_to_assess, first_data_probes, read_data
 from fleetrecover.survey.prerequisites import (
     certificate_files,
@@ -72,6 +76,7 @@ def read_instances(fleet: Fleet, reader: NodeReader, memory: ReadCache, *, logs:
     if found is None or containers is None:
         # Its containers are unknown and so cannot be stopped: mark the node as inaccessible.
         engine, engine_problem = None, engine_problem or listing_problem or odd
+    has_usual_name = is_variant_of(wanted_name(fleet, reader.host), DEFAULT_NAME)
     return NodeFacts(
         host=reader.host,
         reachable=True,
@@ -84,12 +89,18 @@ def read_instances(fleet: Fleet, reader: NodeReader, memory: ReadCache, *, logs:
         cli_problem=engine_problem,
         containers=containers or (),
         images=frozenset(i for c in containers or () for i in (c.image, c.image_id)),
-        helpers=rt.helpers(listed),
+        helpers=rt.helpers(listed) if has_usual_name else (),  # RKE's helpers belong to its container `etcd`
+        is_secondary=not has_usual_name and _has_other_etcd(rt.names(listed), containers or ()),
         api_server=who is not None and who.api_server,
         utc_offset=who.utc_offset if who else 0,
         missing_programs=lacking or (),
         unknown=(*failure_of(machine, machine_problem), *failure_of(programs, programs_problem)),
     )
+
+
+def _has_other_etcd(names: Sequence[str], own: Sequence[Container]) -> bool:
+    """Return whether an instance with the name that installers use was listed, and is not among the cluster's."""
+    return any(is_variant_of(name, DEFAULT_NAME) for name in set(names) - {each.name for each in own})
 
 
 def _offset(clock: float, before: float, after: float) -> float:
@@ -102,7 +113,11 @@ def _offset(clock: float, before: float, after: float) -> float:
 def _listing_and_status_probes(fleet: Fleet, node: NodeFacts, places: tuple[str, str]) -> tuple[Probe[Any], ...]:
     """Return the first probes of the second round: the data directory listing and the etcd status."""
     asked, own = status_probe(fleet, node), own_of(fleet, node)
-    listing = () if own is not None and own.inside else (probes.data_listing(*places),)
+
+    def is_member(peer_urls: tuple[str, ...]) -> bool:
+        return belongs_to_cluster(RunningProcess(peer_urls), ClusterIdentity(local=node.containers)) is Belongs.YES
+
+    listing = () if own is not None and own.inside else (probes.data_listing(*places, is_member=is_member),)
     return *listing, *([asked] if asked else ())
 
 
@@ -129,6 +144,10 @@ def read_member(
         node = replace(node, log_problem=where, db_problem=where)
         asked = status_probe(fleet, node)
         return with_status(fleet, reader, node, asked, reader.batch([asked])[0]) if asked else node
+    if own is None and any(each.data_path == places[0] for each in node.unidentified):
+        # Its runs and backups would be taken for this cluster's, and `clean` or `undo` would act on them.
+        theirs = Problem(UNREAD, _("{path} was not read, because it may be another cluster's", path=places[0]))
+        return replace(node, log_problem=theirs, db_problem=theirs)
     listing_probe, *more = _listing_and_status_probes(fleet, node, places)
     results = reader.batch([listing_probe, *more])
     listing, problem = reader.attempt(listing_probe, results[0])
@@ -173,7 +192,7 @@ def _runs_below_mount(
         return False
     if listing.is_open is not None:
         return not listing.is_open
-    # The process could not be inspected. A busy member's WAL is behind the commit index that it reported only for a moment.
+    # Its process was not found. A busy member's WAL is behind the commit index that it reported only for a moment.
     if memory is None or node.log is None or node.log.last.index >= node.status.commit:
         return False
     files = probes.member_files(f"{listing.data.real}/member", listing.data.wal)

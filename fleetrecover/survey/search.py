@@ -18,7 +18,7 @@ from fleetrecover.errors import InputError
 from fleetrecover.facts import Container, PodSetup, Survey
 from fleetrecover.language import _, formatted, joined, term
 from fleetrecover.model import EtcdSettings, Fleet, Host, Transport
-from fleetrecover.runtime import KINDS, kind_of, runtime_of
+from fleetrecover.runtime import KINDS, kind_of, named_by_unit, runtime_of
 from fleetrecover.runtime._definitions import every_etcd_container
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import NodeReader, ReadCache
@@ -207,7 +207,15 @@ def _missed(fleet: Fleet, seen: EtcdTraces, surveys: Sequence[Survey]) -> list[E
         if process.container and process.container not in listed and not process.container.startswith(_OF_KUBELET)
     ]
     units = [replace(fleet.etcd, runtime="systemd", unit=unit) for unit in seen.units if unit not in listed]
-    return containers + units
+    unidentified = [
+        replace(survey.fleet.etcd, unit=each.name)
+        if named_by_unit(survey.fleet, survey.fleet.hosts[0])
+        else replace(survey.fleet.etcd, container=each.name)
+        for survey in surveys
+        for each in survey.nodes[0].unidentified
+        if not each.name.startswith(_OF_KUBELET)
+    ]
+    return list(dict.fromkeys([*containers, *units, *unidentified]))
 
 
 def _described(process: WalHolder) -> str:

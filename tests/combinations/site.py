@@ -15,6 +15,7 @@ from fleetrecover.lab import Lab
 from tests.combinations import rows
 from tests.combinations.rows import Row
 from tests.e2e.advice import ACCOUNT, PASSWORD, add_account
+from tests.e2e.bystander import Bystander
 from tests.e2e.conditions import give_lead
 from tests.e2e.conftest import ELECTION, OWNER, process
 from tests.e2e.tool import Tool
@@ -69,6 +70,7 @@ def built(row: Row, directory: Path) -> Iterator[Site]:
         stack.callback(lab.down)
         (lab.directory / OWNER).write_text(process(os.getpid()))
         _share_processor(lab)
+        bystander = stack.enter_context(Bystander(lab, directory)) if rows.BYSTANDER in row.twists else None
         desk = directory / "desk"
         desk.mkdir()
         inventory, variables = lab.inventory.read_text(), {}
@@ -97,7 +99,7 @@ def built(row: Row, directory: Path) -> Iterator[Site]:
             password = _enable_authentication(lab)
             variables["ETCDCTL_USER"] = f"root:{password}"
         planted = (PASSWORD, SECRET_VALUE, *_private_keys(lab))
-        witness = stack.enter_context(Witness(lab, password=password, secrets=planted, desk=desk))
+        witness = stack.enter_context(Witness(lab, password=password, secrets=planted, desk=desk, bystander=bystander))
         yield Site(row, lab, _Workstation(desk / "hosts.toml", desk / "state", variables), witness)
 
 

@@ -12,6 +12,7 @@ from itertools import pairwise
 ELECTION_TIMEOUTS = 4
 """An election begins within two timeouts, and a split vote repeats it."""
 _WORDS_FOR_A_FALL = r"revision goes (?:back )?down|revision may be lower|not raised: it may fall"
+_NOT_CHOSEN = r"left out another etcd on this host: .*?, with its data in \S+|`[^`]*` recovers that one"
 _HOSTS = r"etcd\d(?:, etcd\d)*"
 
 
@@ -40,6 +41,15 @@ class Members:
 
 
 @dataclass(frozen=True)
+class OtherCluster:
+    """The bystander. `state` has its instance, settings and files by host. `is_intact`: it takes writes, and has lost none."""
+
+    name: str
+    state: Mapping[str, str]
+    is_intact: bool
+
+
+@dataclass(frozen=True)
 class Before:
     """The start of a command. `writes` were acknowledged by then, and `keys` are those that the cluster should have."""
 
@@ -50,6 +60,7 @@ class Before:
     members: Members = field(default_factory=lambda: Members({}, set()))
     stored: Mapping[str, set[str]] = field(default_factory=dict)  # by host, in its data directory
     named: set[str] = field(default_factory=set)  # in the backups of the runs that the last refusal has named
+    bystander: Mapping[str, str] = field(default_factory=dict)  # as `OtherCluster.state`
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -67,6 +78,7 @@ class After:
     inconsistent: Sequence[str] = ()
     nowhere: set[str]  # the keys that neither the cluster nor a disk has
     leaks: Sequence[str]
+    bystander: OtherCluster | None = None
 
     @property
     def is_done(self) -> bool:
@@ -80,7 +92,7 @@ def broken(before: Before, after: After) -> list[str]:
     """Return a line for each rule that a command has broken."""
     rules = (
         *(_no_loss, _survivor_is_kept, _one_cluster, _no_silent_fall, _every_key_is_kept),
-        *(_no_downtime, _was_down, _members_counted, _done_as_confirmed),
+        *(_no_downtime, _was_down, _members_counted, _done_as_confirmed, _bystander_is_left_alone),
     )
     found = [line for rule in rules for line in rule(before, after)]
     return found + [f"a secret is in {place}" for place in after.leaks]
@@ -168,6 +180,21 @@ def _done_as_confirmed(before: Before, after: After) -> Iterator[str]:
         for host, keys in after.members.items():
             if differing := wanted ^ (keys & before.keys):
                 yield f'"{restored[0]}", but {host} differs from that revision in {_some(differing)}'
+
+
+def _bystander_is_left_alone(before: Before, after: After) -> Iterator[str]:
+    """Only `--from` may name it, as the cluster that was not chosen."""
+    other = after.bystander
+    if other is None:
+        return
+    for host, state in other.state.items():
+        if before.bystander.get(host, state) != state:
+            yield f"{other.name} was changed on {host}, from\n{before.bystander[host]}to\n{state}"
+    if not other.is_intact:
+        yield f"{other.name} takes no writes, or has lost some"
+    screen = re.sub(_NOT_CHOSEN, "", after.screen) if "--from" in before.words else after.screen
+    if named := re.search(rf".{{0,80}}{other.name}.{{0,80}}", screen):
+        yield f'the screen names {other.name}: "{named[0]}"'
 
 
 def leaks(texts: Mapping[str, bytes], secrets: Sequence[str]) -> list[str]:

@@ -105,6 +105,26 @@ def test_only_a_refusal_may_leave_the_two_clusters_that_it_found(code, objects):
     assert bool(claims.broken(replace(BEFORE, members=split), after)) is objects
 
 
+NOT_CHOSEN = "left out another etcd on this host: container ledger (running), with its data in /var/lib/ledger"
+
+
+@pytest.mark.parametrize(
+    ("words", "screen", "state", "is_intact", "objection"),
+    [
+        ((), "Recovered", "running", True, None),
+        ((), "Recovered", "exited", True, "ledger was changed on etcd1"),
+        ((), "Recovered", "running", False, "takes no writes"),
+        ((), "run `docker stop ledger`", "running", True, "the screen names ledger"),
+        ((), NOT_CHOSEN, "running", True, "the screen names ledger"),
+        (("--from", "etcd1"), NOT_CHOSEN, "running", True, None),
+    ],
+)
+def test_the_bystander_may_be_neither_changed_nor_named(words, screen, state, is_intact, objection):
+    before = replace(BEFORE, words=("recover", *words), bystander={"etcd1": "running"})
+    after = replace(AFTER, screen=screen, bystander=claims.OtherCluster("ledger", {"etcd1": state}, is_intact))
+    assert [objection in line for line in claims.broken(before, after)] == ([True] if objection else [])
+
+
 def test_a_secret_is_found_in_every_spelling():
     secret = b"hunter2-hunter2"
     texts = {f"base64 after {offset}": b64encode(b"x" * offset + secret + b"y") for offset in range(3)}

@@ -28,6 +28,7 @@ from pathlib import Path
 from fleetrecover.lab import Lab
 from fleetrecover.lab.system import wait_until
 from tests.e2e import claims
+from tests.e2e.bystander import Bystander
 from tests.e2e.tool import Ran, Tool
 
 PREFIX = "/witness/"
@@ -139,10 +140,19 @@ class Witness:
     """Writes through every member inside a `with` block. `password` is root's, if etcd's authentication is enabled.
 
     `secrets` must be in no output, and in no file below `desk`, where the commands write on the workstation.
+    No command may change or name the `bystander`.
     """
 
-    def __init__(self, lab: Lab, *, password: str = "", secrets: tuple[str, ...] = (), desk: Path | None = None):
-        self.lab, self.password, self.desk = lab, password, desk
+    def __init__(
+        self,
+        lab: Lab,
+        *,
+        password: str = "",
+        secrets: tuple[str, ...] = (),
+        desk: Path | None = None,
+        bystander: Bystander | None = None,
+    ):
+        self.lab, self.password, self.desk, self.bystander = lab, password, desk, bystander
         self.secrets = (*secrets, *filter(None, [password]))
         self.hosts = [spec.name for spec in lab.state.hosts]
         self.writes: list[claims.Write] = []
@@ -273,6 +283,7 @@ class Witness:
     def before(self, words: tuple[str, ...]) -> claims.Before:
         """Note the state before a command. Only a test that starts the command itself calls this, and then `judge`."""
         print(f"\n$ fleetrecover {shlex.join(words)}", flush=True)
+        bystander = self.bystander.settled_state() if self.bystander else {}
         acknowledged = self.acknowledged
         is_serving = bool(self.writes) and time.monotonic() - self.writes[-1].at < self.election
         members = self._look() if is_serving else claims.Members({}, set())
@@ -286,7 +297,14 @@ class Witness:
                 named |= self._keys_in_files(host, lambda run: bool(run) and run in self._refusal)
         keys = acknowledged - self.outside
         return claims.Before(
-            words, time.monotonic(), len(self.writes), keys, members=members, stored=stored, named=named
+            words,
+            time.monotonic(),
+            len(self.writes),
+            keys,
+            members=members,
+            stored=stored,
+            named=named,
+            bystander=bystander,
         )
 
     def judge(self, before: claims.Before, ran: Ran) -> None:
@@ -313,6 +331,7 @@ class Witness:
             inconsistent=seen.inconsistent,
             nowhere=nowhere,
             leaks=self._leaks(screen),
+            bystander=self._look_at_bystander(),
         )
         broken = claims.broken(before, after)
         assert not broken, "\n".join([f"the witness objects to `fleetrecover {shlex.join(before.words)}`:", *broken])
@@ -320,6 +339,11 @@ class Witness:
         self._refusal = screen if ran.code == 20 else ""
         if members:
             self.outside = acknowledged - in_cluster
+
+    def _look_at_bystander(self) -> claims.OtherCluster | None:
+        if self.bystander is None:
+            return None
+        return claims.OtherCluster(self.bystander.name, self.bystander.state(), self.bystander.is_intact())
 
     def _leaks(self, screen: str) -> list[str]:
         """Return the places that have a secret: the screen, the workstation's files, and our records on the hosts."""

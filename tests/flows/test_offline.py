@@ -317,6 +317,13 @@ def test_a_survey_of_the_ninth_format_has_hiding_mounts_and_members_outside_the_
     assert (sighting.address, sighting.etcd_answers) == ("198.18.0.9", True)
 
 
+def test_a_survey_of_the_tenth_format_has_unidentified_instances_and_identified_listeners() -> None:
+    saved = offline.read(Path(__file__).parent / "saved/survey-format-10.json")
+    first, [sighting] = saved.survey.nodes[0], saved.survey.sightings
+    assert (saved.version, [each.name for each in first.unidentified], first.is_secondary) == (10, ["shop"], True)
+    assert sighting.is_this_cluster
+
+
 def test_a_survey_of_the_fourth_format_says_why_etcd_exited() -> None:
     saved = offline.read(Path(__file__).parent / "saved/survey-format-4.json")
     first = saved.survey.nodes[0]

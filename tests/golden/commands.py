@@ -218,7 +218,7 @@ def _evidence() -> Iterator[Made]:
     yield "leased_keys", _leases.leased_keys("/var/lib/etcd/member/snap/db", 4096, 1 << 20)
     yield "listen", _peer_port.listen(2380, 2)
     peer_files = evidence.CertificateFiles("/peer.pem", "/peer-key.pem", "/ca.pem")
-    yield "is_other_cluster", _peer_port.is_other_cluster("10.0.0.2", 2380, peer_files, {1})
+    yield "query_port", _peer_port.query_port("10.0.0.2", 2380, "/members", peer_files, needs_tls=True)
     yield "foreign_files", symptoms.foreign_files("etcd", [SHELL_ODD], ["/key.pem"])
     for odd, wal in (("", ""), (" wal apart", "/fast/wal")):
         yield f"kept_files{odd}", evidence.kept_files("/d/member", wal)

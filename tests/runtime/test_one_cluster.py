@@ -6,28 +6,10 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.docker.argv import from_argv
 from fleetrecover.facts import RUN_LABEL
-from fleetrecover.runtime.container_facts import defined_by
-from fleetrecover.runtime.one_cluster import across_hosts, of_one_cluster
-from tests.fakes.surveys import container
-
-CLUSTER = "--initial-cluster=n1=https://10.0.0.1:2380,n2=https://10.0.0.2:2380"
-WORKLOAD = "--label=io.kubernetes.pod.namespace=kube-system --label=io.kubernetes.pod.uid=1b4e28ba-2fa1-11d2"
-
-
-def etcd(name, options="", flags="", program="etcd --data-dir=/data"):
-    spec = from_argv(f"docker run {options} coreos/etcd {program} {flags}".split())
-    return defined_by(container(name=name, id=name, config=None, data_path=None), spec)
-
-
-def peer(address, port=2380):
-    return f"--listen-peer-urls=https://0.0.0.0:{port} --initial-advertise-peer-urls=https://{address}:{port}"
-
-
-def member(name="etcd", number=1, data="/var/lib/etcd"):
-    return etcd(name, f"--network=host -v {data}:/data", f"{peer(f'10.0.0.{number}')} {CLUSTER}")
-
+from fleetrecover.runtime.identity import Belongs, belongs_to_cluster
+from fleetrecover.runtime.one_cluster import across_hosts, identify_cluster, of_one_cluster
+from tests.runtime.instances import WORKLOAD, etcd, member, peer, shop
 
 OTHERS = [
     etcd("bare"),
@@ -61,7 +43,7 @@ def test_an_unrelated_etcd_is_not_taken_for_a_member_whose_container_was_removed
     ],
     ids=lambda one: one.name,
 )
-def test_an_etcd_that_a_run_created_or_that_conflicts_with_the_member_is_included(second):
+def test_an_etcd_that_takes_the_members_place_or_that_a_run_may_have_made_is_passed_on(second):
     assert of_one_cluster((member(), second), "etcd", {"scripted": ["/var/lib"]}) == (member(), second)
 
 
@@ -71,3 +53,42 @@ def test_a_member_under_another_name_is_still_found():
     for name in ("etcd", "green"):
         found = {"n1": (renamed, OTHERS[0]), "n2": (member(name, 2),)}
         assert across_hosts(found, dict.fromkeys(found, "etcd"))["n1"] == (renamed,)
+
+
+def answers(found, wanted="etcd", **more):
+    """Return the answer for each instance, by HOST/NAME."""
+    identities = identify_cluster(found, dict.fromkeys(found, wanted), **more)
+    return {f"{host}/{one.name}": belongs_to_cluster(one, identities[host]) for host in found for one in found[host]}
+
+
+def test_without_a_name_the_inventory_means_the_only_cluster():
+    found = {"n1": (shop("s1"),), "n2": (shop("s2", 2),)}
+    assert set(answers(found).values()) == {Belongs.YES}
+
+
+def test_the_only_cluster_is_in_doubt_beside_data_that_it_does_not_use():
+    found = {"n1": (shop(),), "n2": (shop(number=2),)}
+    assert set(answers(found, has_default_data=True).values()) == {Belongs.UNKNOWN}
+    assert answers({"n1": (member("blue"),)}, has_default_data=True) == {"n1/blue": Belongs.YES}
+
+
+@pytest.mark.parametrize(
+    "found", [{"n1": (member("etcd1"), shop())}, {"n1": (member("etcd1"),), "n2": (shop(number=2),)}]
+)
+def test_of_two_clusters_without_the_inventorys_name_neither_is_chosen(found):
+    assert set(answers(found).values()) == {Belongs.UNKNOWN}
+
+
+def test_a_name_in_the_hosts_own_table_rules_out_an_etcd_with_other_data():
+    assert answers({"n1": (shop(),)}, pinned=["n1"]) == {"n1/shop": Belongs.NO}
+    assert answers({"n1": (member("blue"),)}, pinned=["n1"]) == {"n1/blue": Belongs.YES}
+
+
+@pytest.mark.parametrize("pinned", [(), ["n1"]])
+def test_an_inventory_that_names_a_missing_instance_does_not_mean_the_default_cluster(pinned):
+    assert answers({"n1": (member(),)}, "shop", pinned=pinned) == {"n1/etcd": Belongs.UNKNOWN}
+
+
+@pytest.mark.parametrize("name", ["shop2", "shop1-old", "shop2.fleetrecover-r1"])
+def test_a_variant_of_the_inventorys_name_is_the_member(name):
+    assert answers({"n1": (shop(name), member())}, "shop1") == {f"n1/{name}": Belongs.YES, "n1/etcd": Belongs.NO}

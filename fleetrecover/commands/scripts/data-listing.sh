@@ -132,7 +132,7 @@ absent_disk() {
   [ -z "$target" ] || printf 'dangling=%s\ndangling-to=%s\n' "$(line "$link")" "$(line "$target")"
 }
 # A disk that is mounted after etcd has started hides the files that etcd has open. Prints the mount point above the data,
-# unless that is /, and where each database is that an etcd has open.
+# unless that is /, and where each database is that an etcd has open, with the peer URLs that tell whose etcd it is.
 open_databases() {
   apart "$near" / || return 0
   point=$near
@@ -140,10 +140,14 @@ open_databases() {
   printf 'mounted-at=%s\n' "$(line "$point")"
   device=$(stat -L -c %d "$r/member/snap/db" 2>/dev/null) || device=$(stat -c %d "$near")
   for pid in $(pgrep -x etcd); do
+    urls=$(cat "/proc/$pid/cmdline" "/proc/$pid/environ" 2>/dev/null | tr '\000' '\n' |
+      sed -n -e '/^--*initial-advertise-peer-urls$/{n;p;}' -e 's/^--*initial-advertise-peer-urls=//p' \
+        -e 's/^ETCD_INITIAL_ADVERTISE_PEER_URLS=//p' | head -n 1)
     # shellcheck disable=SC2012  # one process for thousands of sockets
     ls -l "/proc/$pid/fd" 2>/dev/null | sed -n 's|.* \([0-9][0-9]*\) -> .*/member/snap/db|\1|p' | while read -r fd deleted; do
       its=$(stat -L -c %d "/proc/$pid/fd/$fd" 2>/dev/null) || continue
-      if [ "$its" = "$device" ] || [ -n "$deleted" ]; then echo open-db=here; else echo open-db=elsewhere; fi
+      if [ "$its" = "$device" ] || [ -n "$deleted" ]; then place=here; else place=elsewhere; fi
+      printf 'open-db=%s %s\n' "$place" "$urls"
     done
   done
 }

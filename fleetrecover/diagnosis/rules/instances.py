@@ -140,7 +140,7 @@ def _reachable_findings(survey: Survey, node: NodeFacts) -> list[Finding]:
     name = own_name(survey, node)
     if node.cli_version is None:
         found.append(runtime_finding(survey, node))
-    elif own_container(survey, node) is None and not node.up:  # an open run's instance is not the host's own yet
+    elif own_container(survey, node) is None and not node.up and not node.unidentified:  # `up` may be an open run's
         advice = no_container(survey, node, needed=node.log is not None)
         found.append(NO_INSTANCE.on(node.name, noun=noun_for(survey, node), advice=advice))
     if node.log_problem is not None and node.log_problem.kind == "corrupt" and not node.damage:
@@ -530,20 +530,34 @@ AMBIGUOUS_INSTANCE = FindingType(
 )
 
 
+_UNIDENTIFIED_INSTANCE = AMBIGUOUS_INSTANCE.variant(
+    N_("{node} has no {noun} {wanted}, and nothing shows whether this etcd is the cluster's: {candidates}"),
+    N_('if it is, set {key} = "NAME" in the [[hosts]] table of {node} in hosts.toml. Otherwise {otherwise}'),
+)
+
+
 def ambiguous_instance_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
-    """Report that several containers could be the node's etcd."""
-    several = ambiguous_instances(survey.fleet, node)
-    if several:
-        yield AMBIGUOUS_INSTANCE.on(
-            node.name,
-            severity=_severity(node),
-            noun=noun_for(survey, node),
-            wanted=wanted_name(survey.fleet, node),
-            candidates=joined(
-                ", ", (formatted("{} ({})", each.name, each.data_path or _("data not known")) for each in several)
-            ),
-            key="unit" if named_by_unit(survey.fleet, node.host) else "container",
-        )
+    """Report the instances that could be the node's etcd, if none is shown to be."""
+    candidates = ambiguous_instances(survey.fleet, node)
+    if not candidates:
+        return
+    wanted = wanted_name(survey.fleet, node)
+    key = "unit" if named_by_unit(survey.fleet, node.host) else "container"
+    if node.data is None:  # a candidate has the directory that the member would get
+        otherwise = _("create {wanted} again, so that its data directory is known", wanted=wanted)
+    else:
+        otherwise = _('set {key} = "{wanted}" there', key=key, wanted=wanted)
+    yield (AMBIGUOUS_INSTANCE if len(candidates) > 1 else _UNIDENTIFIED_INSTANCE).on(
+        node.name,
+        severity=_severity(node),
+        noun=noun_for(survey, node),
+        wanted=wanted,
+        candidates=joined(
+            ", ", (formatted("{} ({})", each.name, each.data_path or _("data not known")) for each in candidates)
+        ),
+        key=key,
+        otherwise=otherwise,
+    )
 
 
 SEPARATE_WAL = FindingType(

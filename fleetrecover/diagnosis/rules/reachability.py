@@ -456,7 +456,7 @@ def _or_replaced(survey: Survey, nodes: Sequence[NodeFacts], advice: str) -> str
 def _may_be_a_stranger(survey: Survey, node: NodeFacts) -> bool:
     """A host whose etcd answers as one of this cluster would be alive without its inventory entry too."""
     sighting = sighting_of(survey, node.name)
-    if sighting is not None and sighting.etcd_answers and not sighting.is_other_cluster:
+    if sighting is not None and sighting.is_this_cluster:
         return False
     return node.problem is not None and node.problem.kind in _MAY_BE_A_STRANGER
 

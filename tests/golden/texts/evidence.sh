@@ -131,9 +131,15 @@ code=$?
 [ "$code" != 1 ] || { timeout 8 openssl s_server -nocert -quiet -naccept 2 -accept 2380 -4 </dev/null >/dev/null 2>&1; code=$?; }
 echo "$code"
 
-=== is_other_cluster
-peer-cluster: at most 12.0 s, 8388608 bytes, exit codes 0
-printf 'GET /members HTTP/1.0\r\n\r\n' | timeout 2 openssl s_client -quiet -connect 10.0.0.2:2380 -cert /peer.pem -key /peer-key.pem -CAfile /ca.pem -verify_return_error 2>&1 | head -c 4000
+=== query_port
+peer-cluster: at most 14.0 s, 8388608 bytes, exit codes 0
+request() {
+  printf 'GET %s HTTP/1.0\r\n\r\n' /members | { timeout 2 "$@" 2>&1; echo " exit $?"; } |
+    head -c 30000 | tr -d '\000'
+}
+reply=$(! command -v openssl >/dev/null || request openssl s_client -ign_eof -showcerts -connect 10.0.0.2:2380 -cert /peer.pem -key /peer-key.pem)
+printf '%s\0' "$reply"
+case $reply in *'BEGIN CERTIFICATE'*) ;; *) ! command -v bash >/dev/null || request bash -c 'exec 3<>"/dev/tcp/$0/$1" && echo CONNECTED && cat >&3 && cat <&3' 10.0.0.2 2380 ;; esac
 
 === foreign_files
 foreign-files: at most 20.0 s, 8388608 bytes, exit codes 0
@@ -228,7 +234,7 @@ fi
 
 === rancher has_member_data
 other-etcd-data: at most 20.0 s, 8388608 bytes, exit codes 0
-[ ! -d /var/lib/etcd/member ] || echo yes
+if [ -d /var/lib/etcd/member ] || { [ -d /var/lib/etcd ] && [ ! -x /var/lib/etcd ]; }; then echo yes; fi
 
 === changed_since_start
 changed-files: at most 20.0 s, 8388608 bytes, exit codes 0

@@ -52,8 +52,8 @@ undo: rm -rf /d.keep/r1, ends with the connection
 trial-remove: at most 300.0 s, 8388608 bytes, exit codes 0
 set -eu
 for c in $(docker ps -aq --no-trunc --filter label=fleetrecover.role=quarantine); do
-  case "$(docker inspect -f '{{index .Config.Labels "fleetrecover.run"}}' "$c")" in
-    trial-*) docker rm -f "$c" >/dev/null ;;
+  case "$(docker inspect -f '{{range .Mounts}} {{.Source}}{{end}}' "$c")" in
+    *' /d.keep/trial-'*) docker rm -f "$c" >/dev/null ;;
   esac
 done
 rm -rf -- /d.keep/trial-*
