@@ -22,7 +22,7 @@ from fleetrecover.lab.docker_pods import DockerPod
 from fleetrecover.lab.kubelets import WITH_DOCKERSHIM
 from fleetrecover.lab.layout import HostSpec, LabState
 from fleetrecover.lab.packages import KUBERNETES_VERSIONS, Progress, kubernetes_programs
-from fleetrecover.lab.rke import SSL
+from fleetrecover.lab.rke import NODE_CERTIFICATE, SSL
 from fleetrecover.lab.system import wait_until
 from fleetrecover.language import _
 
@@ -156,8 +156,8 @@ def _start_containers(lab: HostAccess, spec: HostSpec, files: Mapping[str, bytes
     api_server = {
         "etcd-servers": ",".join(f"https://{member.address}:2379" for member in lab.state.hosts),
         "etcd-cafile": f"{SSL}/kube-ca.pem",
-        "etcd-certfile": f"{SSL}/{spec.certificate}.pem",
-        "etcd-keyfile": f"{SSL}/{spec.certificate}-key.pem",
+        "etcd-certfile": f"{SSL}/{NODE_CERTIFICATE}.pem",
+        "etcd-keyfile": f"{SSL}/{NODE_CERTIFICATE}-key.pem",
         "advertise-address": spec.address,
         "bind-address": spec.address,
         "secure-port": str(PORT),

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import shlex
 import shutil
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -175,13 +176,15 @@ class Lab(Breakable):
     def _make_identities(self) -> dict[str, HostIdentity]:
         """All keys and certificates of the lab; the private ones stay in its directory, which only root can read."""
         state, path = self._state, self._state.path
-        authority = pki.Authority()
+        has_rke = any(spec.runtime in layout.DOCKER for spec in state.hosts)
+        authority = pki.Authority(use_rsa=has_rke)
+        pairs = {spec.certificate: _issue_etcd_pair(authority, spec, state.hosts) for spec in state.hosts}
+        if has_rke:
+            pairs[rke.NODE_CERTIFICATE] = authority.issue("system:node", [], [], "system:nodes", use_rsa=True)
         certificates = {"kube-ca.pem": authority.certificate}
-        for spec in state.hosts:
-            names = [spec.hostname, "localhost"]
-            pair = authority.issue(spec.certificate, [spec.address, "127.0.0.1"], names)
-            certificates[f"{spec.certificate}.pem"] = pair.certificate
-            certificates[f"{spec.certificate}-key.pem"] = pair.key
+        for name, pair in pairs.items():
+            certificates[f"{name}.pem"] = pair.certificate
+            certificates[f"{name}-key.pem"] = pair.key
         folder = path / "pki"
         folder.mkdir()
         for name, body in certificates.items():
@@ -269,8 +272,7 @@ class Lab(Breakable):
 
     def _fetch(self) -> None:
         kinds.fetch(self._state, self._progress)
-        if self._state.kubernetes:
-            image.busybox_image()
+        image.busybox_image()
 
     def _start_kubernetes(self) -> None:
         if self._state.kubernetes_version:
@@ -285,10 +287,23 @@ class Lab(Breakable):
 
     def _start_etcd(self, spec: HostSpec) -> None:
         kind_of(spec).make(self, spec, self._state.etcd)
-        if self._state.kubernetes and spec.runtime in layout.DOCKER:
+        if spec.runtime not in layout.DOCKER:
+            return
+        self.import_image(spec.name, rke.TOOLS, image.busybox_image(), (*image.BUSYBOX_CHANGES, *rke.TOOLS_CHANGES))
+        self.shell(spec.name, shlex.join(rke.build_rolling_snapshots_run(spec)))
+        if self._state.kubernetes:
             self.import_image(spec.name, rke.HYPERKUBE, image.busybox_image(), image.BUSYBOX_CHANGES)
             for name in rke.KUBERNETES:
                 self.shell(spec.name, shlex.join(rke.kubernetes_run(name)))
+
+
+def _issue_etcd_pair(authority: pki.Authority, spec: HostSpec, hosts: Sequence[HostSpec]) -> pki.Pair:
+    """RKE's certificates all have one name and list every etcd host. Other installers name only the host itself."""
+    if spec.runtime not in layout.DOCKER:
+        return authority.issue(spec.certificate, [spec.address, "127.0.0.1"], [spec.hostname, "localhost"])
+    addresses = [*(each.address for each in hosts), "127.0.0.1"]
+    names = [*(each.hostname for each in hosts), "localhost"]
+    return authority.issue(rke.ETCD_COMMON_NAME, addresses, names, use_rsa=True)
 
 
 def clear(path: Path) -> None:

@@ -10,12 +10,14 @@ from dataclasses import dataclass
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec, ed25519
+from cryptography.hazmat.primitives.asymmetric import ec, ed25519, padding, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 #: wide on both sides, so that a machine with a wrong clock still gets a working lab
 NOT_BEFORE = datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC)
 NOT_AFTER = datetime.datetime(2049, 1, 1, tzinfo=datetime.UTC)
+
+_Key = ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey
 
 
 @dataclass(frozen=True)
@@ -35,10 +37,13 @@ class SshKey:
 
 
 class Authority:
-    """A certificate authority that lives as long as the lab is being made. Its serial number is 0, as in RKE and k3s."""
+    """A certificate authority that lives as long as the lab is being made. Its serial number is 0, as in RKE and k3s.
 
-    def __init__(self, name: str = "kube-ca") -> None:
-        self._key = ec.generate_private_key(ec.SECP256R1())
+    Keys are ECDSA unless `use_rsa` is set. RKE's are RSA, which takes about a tenth of a second for each key.
+    """
+
+    def __init__(self, name: str = "kube-ca", *, use_rsa: bool = False) -> None:
+        self._key = _generate_key(use_rsa)
         self._name = _name(name)
         builder = _builder(self._name, self._name, self._key.public_key(), serial=1)
         builder = builder.add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
@@ -52,9 +57,17 @@ class Authority:
         """The authority's private key, PEM."""
         return _pem(self._key)
 
-    def issue(self, name: str, addresses: Sequence[str], hostnames: Sequence[str], organization: str = "") -> Pair:
+    def issue(
+        self,
+        name: str,
+        addresses: Sequence[str],
+        hostnames: Sequence[str],
+        organization: str = "",
+        *,
+        use_rsa: bool = False,
+    ) -> Pair:
         """A certificate for server and client, as etcd's peers need both."""
-        key = ec.generate_private_key(ec.SECP256R1())
+        key = _generate_key(use_rsa)
         names: list[x509.GeneralName] = [x509.IPAddress(ipaddress.ip_address(address)) for address in addresses]
         names += [x509.DNSName(hostname) for hostname in hostnames]
         builder = _builder(_name(name, organization), self._name, key.public_key(), x509.random_serial_number())
@@ -70,17 +83,29 @@ class Authority:
         return Pair(certificate.public_bytes(serialization.Encoding.PEM), _pem(key))
 
 
-def _with_serial_zero(certificate: x509.Certificate, key: ec.EllipticCurvePrivateKey) -> bytes:
+def _generate_key(use_rsa: bool) -> _Key:
+    if use_rsa:
+        return rsa.generate_private_key(public_exponent=65537, key_size=2048)
+    return ec.generate_private_key(ec.SECP256R1())
+
+
+def _with_serial_zero(certificate: x509.Certificate, key: _Key) -> bytes:
     """Change the serial number from 1 to 0 and sign again, as PEM. `cryptography` does not build such a certificate."""
     version = bytes.fromhex("a003020102")
     signed = certificate.tbs_certificate_bytes.replace(version + b"\x02\x01\x01", version + b"\x02\x01\x00", 1)
-    signature = b"\x00" + key.sign(signed, ec.ECDSA(hashes.SHA256()))
-    ecdsa_with_sha256 = bytes.fromhex("300a06082a8648ce3d040302")
-    body = signed + ecdsa_with_sha256 + bytes((0x03, len(signature))) + signature
+    if isinstance(key, rsa.RSAPrivateKey):
+        algorithm = bytes.fromhex("300d06092a864886f70d01010b0500")  # sha256WithRSAEncryption
+        signature = b"\x00" + key.sign(signed, padding.PKCS1v15(), hashes.SHA256())
+        length = b"\x82" + len(signature).to_bytes(2)
+    else:
+        algorithm = bytes.fromhex("300a06082a8648ce3d040302")  # ecdsa-with-SHA256
+        signature = b"\x00" + key.sign(signed, ec.ECDSA(hashes.SHA256()))
+        length = len(signature).to_bytes(1)
+    body = signed + algorithm + b"\x03" + length + signature
     return ssl.DER_cert_to_PEM_cert(b"\x30\x82" + len(body).to_bytes(2) + body).encode()
 
 
-def _pem(key: ec.EllipticCurvePrivateKey) -> bytes:
+def _pem(key: _Key) -> bytes:
     return key.private_bytes(
         serialization.Encoding.PEM, serialization.PrivateFormat.TraditionalOpenSSL, serialization.NoEncryption()
     )
@@ -103,7 +128,7 @@ def _name(common: str, organization: str = "") -> x509.Name:
 
 
 def _builder(
-    subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePublicKey, serial: int
+    subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePublicKey | rsa.RSAPublicKey, serial: int
 ) -> x509.CertificateBuilder:
     return (
         x509.CertificateBuilder()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import platform
 from collections.abc import Sequence
 
@@ -10,6 +11,14 @@ from fleetrecover.lab.layout import RKE_ELECTION, HostSpec, token_of
 SSL = "/etc/kubernetes/ssl"
 HYPERKUBE = "rancher/hyperkube:lab"
 KUBERNETES = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
+ROLLING_SNAPSHOTS = "etcd-rolling-snapshots"
+TOOLS = "rancher/rke-tools:lab"
+ETCD_COMMON_NAME = "kube-etcd"
+NODE_CERTIFICATE = "kube-node"
+"""The pair with which RKE's API server and its snapshots reach etcd."""
+_IDLE = "trap 'exit 0' TERM; while :; do sleep 3600 & wait $!; done"
+TOOLS_CHANGES = (f"ENTRYPOINT {json.dumps(['/bin/sh', '-c', _IDLE])}",)
+"""Turns the busybox image into a mock of rke-tools, which ignores its command and exits on SIGTERM."""
 CIPHERS = ",".join(
     f"TLS_ECDHE_{kind}_WITH_{cipher}"
     for cipher in ("AES_256_GCM_SHA384", "AES_128_GCM_SHA256")
@@ -107,6 +116,17 @@ def kubernetes_run(name: str) -> list[str]:
         HYPERKUBE,
         "/bin/sh",
         "-c",
-        "trap 'exit 0' TERM; while :; do sleep 3600 & wait $!; done",
+        _IDLE,
         name,
+    ]
+
+
+def build_rolling_snapshots_run(spec: HostSpec) -> list[str]:
+    """Return the command for RKE's `etcd-rolling-snapshots`, with the real mounts and arguments. It saves nothing."""
+    return [
+        *("docker", "run", "--detach", f"--name={ROLLING_SNAPSHOTS}", "--network=host", "--restart=always"),
+        *("--volume=/opt/rke/etcd-snapshots/:/backup", "--volume=/etc/kubernetes:/etc/kubernetes", TOOLS),
+        *("/opt/rke-tools/rke-etcd-backup", "etcd-backup", "save", "--cacert", f"{SSL}/kube-ca.pem"),
+        *("--cert", f"{SSL}/{NODE_CERTIFICATE}.pem", "--key", f"{SSL}/{NODE_CERTIFICATE}-key.pem"),
+        *("--name", ROLLING_SNAPSHOTS, f"--endpoints={spec.address}:2379", "--retention=72h", "--creation=12h"),
     ]

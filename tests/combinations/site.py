@@ -11,7 +11,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from fleetrecover.lab import Lab
+from fleetrecover.lab import Lab, rke
 from tests.combinations import rows
 from tests.combinations.rows import Row
 from tests.e2e.advice import ACCOUNT, PASSWORD, add_account
@@ -153,8 +153,8 @@ def _enable_authentication(lab: Lab) -> str:
     if lab.version.startswith(
         "3.2"
     ):  # it takes a certificate's name for the user, even from a client that has logged in
-        for spec in lab.state.hosts:
-            lines += [f"user add {spec.certificate}:unused", f"user grant-role {spec.certificate} root"]
+        for name in (rke.ETCD_COMMON_NAME, *(spec.certificate for spec in lab.state.hosts)):
+            lines += [f"user add {name}:unused", f"user grant-role {name} root"]
     for line in (*lines, "auth enable"):
         done = lab.etcdctl("etcd1", *line.split())
         assert done.returncode == 0, done.stderr

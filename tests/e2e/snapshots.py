@@ -9,6 +9,7 @@ from datetime import datetime
 from typing import Any
 
 from fleetrecover.lab import Lab
+from fleetrecover.steps import ROLLING
 from tests.e2e.tool import Tool
 
 DIRECTORY = "/opt/rke/etcd-snapshots"
@@ -44,7 +45,8 @@ def empty_hosts(lab: Lab) -> None:
     """Leave the hosts as new ones would be: with the image and certificates, but no etcd, data or snapshots."""
     for host in lab.hosts:
         lab.shell(
-            host.name, "docker rm -f etcd >/dev/null 2>&1; rm -rf /var/lib/etcd /var/lib/etcd.fleetrecover /opt/rke/*"
+            host.name,
+            f"docker rm -f etcd {ROLLING} >/dev/null 2>&1; rm -rf /var/lib/etcd /var/lib/etcd.fleetrecover /opt/rke/*",
         )
 
 

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from fleetrecover.lab import rke
 from fleetrecover.lab.system import all_pids
 from tests.e2e.snapshots import content, destroy, empty_hosts, restored, saved, wait
 from tests.e2e.tool import Tool
@@ -146,7 +147,7 @@ def test_commands_work_with_the_etcd_password_and_refuse_a_wrong_one(fleet, monk
 
 def test_a_certificate_whose_cn_is_an_administrator_needs_no_password(fleet):
     lab, tool = fleet(3, "3.5.30")
-    keys = enable(lab, *(spec.certificate for spec in lab.state.hosts))
+    keys = enable(lab, rke.ETCD_COMMON_NAME)
     lose_two(lab)
     saved(tool, "without-quorum")
     assert tool.recover(lab.name).document["hash_equal"] is True

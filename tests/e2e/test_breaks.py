@@ -14,10 +14,11 @@ import subprocess
 import pytest
 
 from fleetrecover.lab import Lab
+from fleetrecover.steps import ROLLING
 from tests.e2e.advice import type_lines
 from tests.e2e.conftest import Fleet
 from tests.e2e.scenes import lose_two
-from tests.e2e.tool import Ran, Tool, tree_hash
+from tests.e2e.tool import Ran, Tool, list_containers, tree_hash
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -179,7 +180,7 @@ def test_a_renamed_and_a_removed_container_are_recovered_under_their_name(fleet:
     lab.wipe("etcd3")
     assert_brought_back(lab, tool, keys)
     for name in HOSTS:
-        assert lab.shell(name, "docker ps --all --format '{{.Names}}'").split() == ["etcd"]
+        assert list_containers(lab, name) == ["etcd", ROLLING]
 
 
 def test_a_missing_certificate_is_copied_and_an_empty_key_leaves_its_member_out(fleet: Fleet) -> None:

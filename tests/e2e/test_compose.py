@@ -22,7 +22,10 @@ KEYS = [f"/k/{number}" for number in range(10)]
 
 def bare_host(newcomer, version):
     lab, operator = newcomer(1, version)
-    lab.shell("etcd1", "docker rm -f etcd; rm -rf /var/lib/etcd /opt/rke /etc/kubernetes/*; docker network create shop")
+    lab.shell(
+        "etcd1",
+        "docker rm -f $(docker ps -aq); rm -rf /var/lib/etcd /opt/rke /etc/kubernetes/*; docker network create shop",
+    )
     return lab, operator
 
 

@@ -5,15 +5,16 @@ import re
 
 import pytest
 
-from fleetrecover.lab import rke, systemd
+from fleetrecover.lab import pki, rke, systemd
 from fleetrecover.runtime import manual
 from tests.e2e.advice import run_first, type_lines, types, with_sudo_password
 from tests.e2e.newcomer import newcomer_fixture  # noqa: F401 - a lab that is removed afterwards
 from tests.e2e.outages import assert_whole
 from tests.e2e.scenes import image_on
 from tests.e2e.snapshots import saved
+from tests.e2e.test_common_outages import certify, trust
 from tests.e2e.test_unknown import broken
-from tests.e2e.tool import Tool, original_containers, state_of, tree_hash
+from tests.e2e.tool import Tool, list_containers, original_containers, state_of, tree_hash
 from tests.snapshots.files import rke_state
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
@@ -48,14 +49,21 @@ def assert_serves_without(lab, ran, written, absent, why):
 
 
 @METHODS
-def test_a_host_with_anothers_certificate_is_left_out_until_it_has_its_own(fleet, method):
-    lab, tool = fleet(3)
+def test_a_host_with_anothers_certificate_is_left_out_until_it_has_its_own(newcomer, method, tmp_path):
+    """RKE's own certificates list every host, so these come from a custom CA that names one host in each."""
+    lab, __ = newcomer(3)
+    tool, authority = Tool(lab.inventory, tmp_path / "state"), pki.Authority()
+    for spec in lab.state.hosts:
+        certify(lab, spec, authority)
+        lab.shell(spec.name, "docker restart etcd")
+    trust(lab, authority)
+    lab.wait_healthy()
     before, written = original_containers(lab), lab.client().fill("/before/", 100)
     words = command(lab, tool, method)
     first, __, own = (f"{SSL}/{host.certificate}" for host in lab.state.hosts)
-    lab.shell(
-        "etcd3", f"docker stop etcd; cp -a {SSL} /opt/rke/; cp {first}.pem {own}.pem; cp {first}-key.pem {own}-key.pem"
-    )
+    lab.shell("etcd3", f"docker stop etcd; cp -a {SSL} /opt/rke/")
+    for end in (".pem", "-key.pem"):
+        lab.write("etcd3", own + end, lab.host("etcd1").path(first + end).read_bytes(), "600")
     lose_data(lab, "etcd2", "etcd3")
     lab.shell("etcd1", "docker stop etcd")
     ran = tool.run(*words)
@@ -176,12 +184,9 @@ def test_a_disk_that_was_given_up_is_not_written_to_and_rejoins_once_it_is_mount
         assert "not mounted on etcd3" in " ".join(refused.err.split())
         give_up = ["--replace-living"] if method == "restore" else ["--survivor", "etcd1"]
         assert_serves_without(lab, tool.run(*words, *give_up), written, ["etcd3"], "not mounted")
-        assert (
-            lab.shell(
-                "etcd3", "ls -A /opt/data; docker inspect -f '{{.HostConfig.RestartPolicy.Name}}' $(docker ps -aq)"
-            )
-            == "no\n"
-        )
+        assert lab.shell("etcd3", "ls -A /opt/data") == ""
+        [fenced] = set(list_containers(lab, "etcd3")) - {rke.ROLLING_SNAPSHOTS}
+        assert lab.shell("etcd3", f"docker inspect -f '{{{{.HostConfig.RestartPolicy.Name}}}}' {fenced}") == "no\n"
         lab.shell("etcd3", "mount /opt/data")
         # After a restore the disk has another cluster's data, which only the operator may give up.
         run = tool.recover(lab.name, *(["--survivor", "etcd1"] if method == "restore" else [])).document["run"]

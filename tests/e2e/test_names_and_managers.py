@@ -8,6 +8,7 @@ import pytest
 
 from fleetrecover.lab import Lab
 from fleetrecover.lab.system import wait_until
+from fleetrecover.steps import ROLLING
 from tests.e2e.conftest import Fleet
 from tests.e2e.outages import assert_whole, lose_disks, tells_members, write_and_kill
 from tests.e2e.tool import leader_of, state_of
@@ -24,6 +25,7 @@ def names(lab: Lab) -> dict[str, dict[str, str]]:
     for host in HOSTS:
         rows = lab.shell(host, f"docker ps -aq | xargs -r docker inspect -f '{template}'").splitlines()
         found[host] = {row.split()[0].lstrip("/"): " ".join(row.split()[1:]) for row in rows}
+        assert found[host].pop(ROLLING) == "always running"
     return found
 
 

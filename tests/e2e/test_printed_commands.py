@@ -18,12 +18,14 @@ from fleetrecover.remote import open_transport
 from fleetrecover.runtime import manual
 from fleetrecover.runtime.containers import ContainerManualCommands
 from fleetrecover.runtime.static_pod import PodManualCommands
+from fleetrecover.steps import ROLLING
 from fleetrecover.survey.collect import take_survey
 from tests.e2e.advice import finding, follow, quoted, run_first, type_lines, types, with_sudo_password
 from tests.e2e.conftest import ELECTION, Fleet
 from tests.e2e.outages import assert_whole
 from tests.e2e.scenes import lose_two
 from tests.e2e.test_findings import SSL, expired_certificate
+from tests.e2e.tool import list_containers
 from tests.harness.shapes import MAKES, manage, unmanage
 from tests.terminal import commands_in
 
@@ -68,7 +70,7 @@ def test_commands_for_containers_and_cron_leave_one_etcd_that_starts_by_itself(f
         assert lab.shell("etcd1", f"cat {breaks.CRON}") == breaks.MANAGER
     finally:
         breaks.manager_gone(lab, "etcd1")
-    assert lab.shell("etcd1", "docker ps -a --format '{{.Names}}'").split() == ["etcd"]
+    assert list_containers(lab, "etcd1") == ["etcd", ROLLING]
     assert_whole(lab, tool, keys)
 
 
@@ -225,14 +227,27 @@ def test_a_copied_disk_is_moved_away_and_a_reinstalled_host_gets_its_certificate
     assert_whole(lab, tool, keys)
 
 
-def add_as_rke_does(lab, host):
-    """Add a voter, and start its etcd on whatever the disk holds. The hosts before it are members."""
-    peers = [f"{each.member}=https://{each.address}:2380" for each in lab.state.hosts]
-    members = peers[: lab.state.hosts.index(host) + 1]
-    add = f"docker exec etcd etcdctl member add {host.member} --peer-urls=https://{host.address}:2380"
-    lab.shell("etcd1", f"for n in $(seq 60); do {add} && exit; sleep 1; done; exit 1")
-    run_etcd(lab, host.name, ("state=new", "state=existing"), (",".join(peers), ",".join(members)))
-    lab.wait_healthy([host.name])
+def run_rke_up(lab, listed, added=None):
+    """Imitate `rke up` with these hosts in cluster.yml. `added` is the one that is new to its state file.
+
+    RKE adds that host as a voter, and starts its etcd on whatever the disk holds. It then recreates the other etcd
+    containers one at a time, because their `--initial-cluster` has changed.
+    """
+
+    def run_container(host):
+        line = shlex.join(rke.etcd_run(host, listed, lab.version, election=ELECTION))
+        lab.shell(host.name, line.replace("state=new", "state=existing") if added else line)
+        lab.wait_healthy([host.name])
+
+    if added:
+        add = f"docker exec etcd etcdctl member add {added.member} --peer-urls=https://{added.address}:2380"
+        lab.shell(listed[0].name, f"for n in $(seq 60); do {add} && exit; sleep 1; done; exit 1")
+        run_container(added)
+    for host in listed:
+        if host != added:
+            lab.shell(host.name, "docker stop etcd; docker rename etcd old-etcd")
+            run_container(host)
+            lab.shell(host.name, "docker rm old-etcd")
 
 
 def test_hosts_that_a_recovery_leaves_out_come_back_through_rke_as_advised(fleet: Fleet) -> None:
@@ -249,12 +264,11 @@ def test_hosts_that_a_recovery_leaves_out_come_back_through_rke_as_advised(fleet
     done = tool.recover(lab.name)
     assert (done.code, done.document["outcome"]) == (10, "recovered")
     assert "remove etcd2, etcd3 from cluster.yml and run `rke up`" in done.document["next"]
-    # The first `rke up` finds nothing to remove. For a host that is new to its state file, the second issues the
-    # certificate, adds the member, and starts etcd with the state `existing`.
+    run_rke_up(lab, lab.state.hosts[:1])
     for each in lost:
-        for name, content in issued.items():
+        for name, content in issued.items():  # RKE issues the certificate of a host that it adds
             lab.write(each.name, f"{SSL}/{name}", content, "600")
-        add_as_rke_does(lab, each)
+        run_rke_up(lab, lab.state.hosts[: each.number], added=each)
     assert_whole(lab, tool, keys)
 
 
@@ -266,12 +280,15 @@ def test_hosts_that_return_with_their_disks_come_back_through_rke_as_advised(fle
     done = tool.recover(lab.name, "--dead", "etcd2,etcd3")
     steps = run_first(tool, done.document["next"].partition("Rancher or RKE")[2]).out
     lines = [line for line in commands_in(steps.partition("To let Rancher")[2]) if "docker rm" in line]
+    run_rke_up(lab, lab.state.hosts[:1])
     for each, line in zip(lost, lines, strict=True):
         lab.power_on(each.name)
         type_lines(f"`{line}`")
         assert lab.host(each.name).path("/var/lib/etcd.old/wal").is_dir()
-        add_as_rke_does(lab, each)
+        run_rke_up(lab, lab.state.hosts[: each.number], added=each)
     assert_whole(lab, tool, keys)
+    cleaned = tool.run("clean", done.document["run"], "--yes", lab.name)
+    assert cleaned.code == 0, cleaned.err  # the run has recorded a container that RKE has replaced
 
 
 def test_a_fenced_host_comes_back_through_rke_as_advised(fleet: Fleet) -> None:
@@ -285,10 +302,11 @@ def test_a_fenced_host_comes_back_through_rke_as_advised(fleet: Fleet) -> None:
     assert done.document["missing"] == ["etcd3"]
     steps = run_first(tool, done.document["next"].partition("Rancher or RKE")[2]).out
     [line] = [line for line in commands_in(steps) if "docker rm" in line]
+    run_rke_up(lab, lab.state.hosts[:2])
     type_lines(f"`{line}`")
-    assert lab.shell("etcd3", "docker ps -aq; ls /var/lib/etcd") == ""
+    assert (list_containers(lab, "etcd3"), lab.shell("etcd3", "ls /var/lib/etcd")) == ([ROLLING], "")
     lab.shell("etcd3", f"mv /tmp/issued {key}")
-    add_as_rke_does(lab, fenced)
+    run_rke_up(lab, lab.state.hosts, added=fenced)
     assert_whole(lab, tool, keys)
 
 

@@ -74,7 +74,7 @@ class Rancher:
         tls = TLS.replace("/var/lib/rancher", VOLUME)
         self.sh(
             "docker network create own;"  # the lab's dockerd has no default bridge
-            f"docker rm -f etcd; rm -rf /var/lib/etcd /opt/rke; mkdir -p {tls}; cp {own}.pem {tls}/server-client.crt;"
+            f"docker rm -f $(docker ps -aq); rm -rf /var/lib/etcd /opt/rke; mkdir -p {tls}; cp {own}.pem {tls}/server-client.crt;"
             f"cp {own}-key.pem {tls}/server-client.key; cp {rke.SSL}/kube-ca.pem {tls}/server-ca.crt"
         )
 

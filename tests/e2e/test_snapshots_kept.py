@@ -39,7 +39,6 @@ def kept_still(fleet: Fleet) -> tuple[Lab, Tool, dict[str, tuple[str, str]]]:
     Names, policies and states of every container, Kubernetes' and RKE's own among them, and each host's data.
     """
     lab, tool = fleet(3, kubernetes=True)
-    lab.exec("etcd1", rke.kubernetes_run(ROLLING))
     lab.client().fill("/k/", 100, 100)
     saved(tool, "snap")
     lab.client().put("/late", "x")
@@ -77,7 +76,7 @@ def test_an_interrupted_restore_is_resumed_and_then_undone(fleet: Fleet) -> None
     assert lab.client().get("/late") is None
     running = started(lab)
     assert all("kube-apiserver" in said for said in running.values())
-    assert ROLLING in running["etcd1"]
+    assert all(ROLLING in said for said in running.values())
     for number in range(5):
         lab.client().put(f"/since/{number}", "x")
     undone = tool.run("undo", done["run"], "--yes", lab.name, "--json")

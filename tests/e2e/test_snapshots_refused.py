@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.lab import Lab, rke
+from fleetrecover.steps import ROLLING
 from tests.e2e.conftest import Fleet
 from tests.e2e.snapshots import DIRECTORY, restored, saved, wait
 from tests.e2e.tool import Ran, state_of
@@ -148,7 +149,9 @@ def test_a_foreign_too_new_or_unusable_snapshot_is_refused(fleet: Fleet, tmp_pat
     assert "restore another one" in ran.err
     assert "The cluster is available: " in ran.err
     containers = lab.shell("etcd1", "docker ps -a --format '{{.Names}} {{.State}}'").splitlines()
-    assert containers == ["etcd running"], "the trial leaves nothing, and etcd was not touched"
+    assert sorted(containers) == ["etcd running", f"{ROLLING} running"], (
+        "the trial leaves nothing, and etcd was not touched"
+    )
     assert lab.client().count("/k/") == 200
     [run] = lab.host("etcd1").path("/var/lib/etcd.fleetrecover").glob("r*")
     undone = tool.run("undo", run.name, "--yes", lab.name)

@@ -7,8 +7,9 @@ import time
 import pytest
 
 from fleetrecover.lab import Lab
+from fleetrecover.steps import ROLLING
 from tests.e2e.conftest import Fleet
-from tests.e2e.tool import Tool, tree_hash
+from tests.e2e.tool import Tool, list_containers, tree_hash
 
 pytestmark = pytest.mark.lab
 
@@ -24,7 +25,8 @@ def broken(fleet: Fleet, version: str) -> tuple[Lab, Tool, dict[str, str]]:
 
 
 def leftovers(lab: Lab, host: str) -> str:
-    return lab.shell(host, "docker ps -a --format '{{.Names}}' | grep -v '^etcd$'; ls -d /var/lib/etcd.*; true").strip()
+    containers = [name for name in list_containers(lab, host) if name not in ("etcd", ROLLING)]
+    return " ".join([*containers, *lab.shell(host, "ls -d /var/lib/etcd.*; true").split()])
 
 
 @pytest.mark.parametrize("version", [pytest.param("3.3.25", marks=pytest.mark.slow), "3.5.30"])

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.lab import Lab, rke
+from fleetrecover.lab import Lab
 from fleetrecover.steps import ROLLING
 from tests.e2e.conftest import Fleet
-from tests.e2e.tool import Tool
+from tests.e2e.tool import Tool, list_containers
 from tests.harness.fault_matrix import CORRUPT, HOSTS, break_cluster, picture
 from tests.harness.faulty import SURVIVOR
 
@@ -24,13 +24,6 @@ def still(lab: Lab) -> None:
     """Stop what would change by itself, so that before and after can be compared byte by byte."""
     for name in (SURVIVOR, CORRUPT):
         lab.shell(name, "docker kill etcd >/dev/null 2>&1 || docker stop etcd")
-
-
-def rolling(lab: Lab) -> None:
-    """A container that is called as RKE's own rolling snapshots, and runs."""
-    image = rke.image_name(lab.version)
-    watch = f"-e ETCDCTL_API=3 {image} etcdctl --endpoints=http://127.0.0.1:1 watch x"
-    lab.shell(SURVIVOR, f"docker run -d --name={ROLLING} --restart=always {watch} >/dev/null")
 
 
 STARTED = f"docker inspect -f '{{{{.State.StartedAt}}}} {{{{.State.Running}}}}' {ROLLING}"
@@ -48,7 +41,6 @@ def test_undo_of_a_finished_recovery_restores_containers_and_data_exactly(fleet:
     lab, tool = fleet(3, "3.4.23")
     break_cluster(lab)
     still(lab)
-    rolling(lab)
     before = {name: picture(lab, name) for name in HOSTS}
     since = lab.shell(SURVIVOR, STARTED)
     ran = tool.recover(lab.name, "--method", "reset")
@@ -88,7 +80,7 @@ def test_undo_names_an_unreachable_host_and_finishes_when_repeated(fleet: Fleet)
     lab.reconnect("etcd3")
     second = tool.run("undo", run, "--yes", lab.name)
     assert second.code == 0, second.err
-    assert "etcd" not in lab.shell("etcd3", "docker ps -a --format '{{.Names}}'")
+    assert list_containers(lab, "etcd3") == [ROLLING]
 
 
 @pytest.mark.slow

@@ -13,7 +13,7 @@ from fleetrecover.lab.rke import etcd_run, image_name
 from tests.e2e.conftest import Fleet
 from tests.e2e.scenes import image_on
 from tests.e2e.snapshots import restored, saved
-from tests.e2e.tool import Tool, tree_hash
+from tests.e2e.tool import Tool, list_containers, tree_hash
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -60,7 +60,7 @@ def everything_is_there(lab: Lab, tool: Tool, written: dict[str, str]) -> None:
         assert lab.client().verify(written, host.name).whole
         wal = WALS[host.name][0]
         lab.shell(host.name, f"ls {wal}/*.wal >/dev/null; [ ! -e {MEMBER}/wal ]")
-        assert lab.shell(host.name, "docker ps -a --format '{{.Names}}'").split()[0] == "etcd"
+        assert "etcd" in list_containers(lab, host.name)
         assert "--wal-dir=" in lab.shell(host.name, "docker inspect etcd")
     checked = tool.run("verify")
     assert checked.code == 0, checked.out

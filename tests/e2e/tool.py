@@ -145,6 +145,11 @@ def state_of(lab: Lab, host: str) -> str:
     return lab.shell(host, f"{runs}; find /var/lib/etcd* -maxdepth 1 ! -name .touch | sort")
 
 
+def list_containers(lab: Lab, host: str) -> list[str]:
+    """Return the names of all containers on a host, sorted."""
+    return sorted(lab.shell(host, "docker ps --all --format '{{.Names}}'").split())
+
+
 def restart_policy(lab: Lab, policy: str) -> None:
     """Give every host's etcd container a restart policy; `no` before a power cut keeps etcd down after it."""
     for host in lab.hosts:

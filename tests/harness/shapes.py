@@ -43,7 +43,7 @@ _CONTAINERS = r"""
 docker ps -a --format '{{.Names}} {{.State}}' | while read -r name state; do
   case "$name" in
     etcd) [ "$state" = running ] || echo "container $name is $state" ;;
-    kube-*) [ "$state" = running ] || echo "container $name is $state" ;;
+    kube-* | etcd-rolling-snapshots) [ "$state" = running ] || echo "container $name is $state" ;;
     etcd.fleetrecover-*) [ "$state" != running ] || echo "container $name runs" ;;
     *) echo "container $name is left" ;;
   esac
@@ -91,6 +91,7 @@ def manage(lab: Lab, unit: str) -> None:
     docker = find_tool("docker")
     assert docker is not None
     for spec in lab.state.hosts:
+        lab.shell(spec.name, f"docker rm --force {rke.ROLLING_SNAPSHOTS}")  # such a host is not RKE's
         systemd.install(lab, spec.name)
         run = [word for word in rke.etcd_run(spec, lab.state.hosts, lab.version) if word != "--detach"]
         run = ["--restart=on-failure:5" if word == "--restart=always" else word for word in run]

@@ -269,9 +269,10 @@ class TestImage:
 
 
 class TestCertificates:
-    def test_a_certificate_names_the_hosts_addresses_and_names(self) -> None:
-        authority = pki.Authority()
-        pair = authority.issue("kube-etcd", ["10.0.0.1", "127.0.0.1"], ["node1", "localhost"])
+    @pytest.mark.parametrize("use_rsa", [False, pytest.param(True, marks=pytest.mark.long)])
+    def test_a_certificate_names_the_hosts_addresses_and_names(self, use_rsa: bool) -> None:
+        authority = pki.Authority(use_rsa=use_rsa)
+        pair = authority.issue("kube-etcd", ["10.0.0.1", "127.0.0.1"], ["node1", "localhost"], use_rsa=use_rsa)
         certificate = x509.load_pem_x509_certificate(pair.certificate)
         files = CertificateBytes(CertificateFiles("c", "", "ca"), pair.certificate, authority.certificate, None)
         assert read_certificate(files, pki.NOT_BEFORE).ca_matches

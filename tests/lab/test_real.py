@@ -11,11 +11,13 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives.asymmetric import rsa
 from typer.testing import CliRunner
 
 from fleetrecover.cli.subcommands.lab import app
 from fleetrecover.errors import Held, InputError, Refused
-from fleetrecover.lab import Lab, LabError, fleet, host, layout, lock, system, systemd
+from fleetrecover.lab import Lab, LabError, fleet, host, layout, lock, rke, system, systemd
 
 pytestmark = pytest.mark.lab
 
@@ -31,9 +33,18 @@ class TestHosts:
             said = ssh(
                 healthy,
                 one.name,
-                "hostname; ls /sys/class/net; cat /proc/1/comm; ls -A /tmp; docker ps --format {{.Names}}",
+                "hostname; ls /sys/class/net; cat /proc/1/comm; ls -A /tmp; docker ps --format {{.Names}} | sort",
             )
-            assert said.stdout.split() == [one.hostname, "eth0", "lo", "sh", "etcd"]
+            assert said.stdout.split() == [one.hostname, "eth0", "lo", "sh", "etcd", "etcd-rolling-snapshots"]
+
+    def test_each_certificate_has_rkes_shape(self, healthy: Lab) -> None:
+        for spec in healthy.state.hosts:
+            pem = healthy.host(spec.name).path(f"{rke.SSL}/{spec.certificate}.pem").read_bytes()
+            certificate = x509.load_pem_x509_certificate(pem)
+            names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+            assert certificate.subject.rfc4514_string() == "CN=kube-etcd"
+            assert isinstance(certificate.public_key(), rsa.RSAPublicKey)
+            assert {one.address for one in healthy.hosts} < set(map(str, names.get_values_for_type(x509.IPAddress)))
 
     def test_the_lab_has_logins_with_and_without_sudo(self, healthy: Lab) -> None:
         assert ssh(healthy, "etcd1", "sudo -n id -u", "ops").stdout == "0\n"
@@ -197,7 +208,13 @@ class TestShapes:
     def test_the_lab_can_run_a_control_plane_and_bind_an_internal_address(self, base: Path) -> None:
         lab = Lab.up("killed", nodes=1, directory=base, kubernetes=True, internal=True)
         names = lab.shell("etcd1", "docker ps --format {{.Names}} --filter status=running").split()
-        assert sorted(names) == ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"]
+        assert sorted(names) == [
+            "etcd",
+            "etcd-rolling-snapshots",
+            "kube-apiserver",
+            "kube-controller-manager",
+            "kube-scheduler",
+        ]
         assert lab.etcdctl("etcd1", "endpoint", "health").returncode == 0
         refused = lab.etcdctl("etcd1", "--endpoints=https://127.0.0.1:2379", "endpoint", "health")
         assert refused.returncode != 0
