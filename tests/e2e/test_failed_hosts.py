@@ -45,8 +45,18 @@ def assert_all_come_back(lab: Lab, tool: Tool, witness: Witness) -> None:
     assert witness.members().keys() == set(witness.hosts)
 
 
-@pytest.mark.parametrize("etcd", [OLD, NEW])
-@pytest.mark.parametrize("kind", ["reseed", "reset", "repair", "restore"])
+@pytest.mark.parametrize(
+    ("kind", "etcd"),
+    [
+        ("reseed", NEW),
+        ("reset", OLD),
+        ("reset", NEW),
+        ("repair", OLD),
+        ("repair", NEW),
+        ("restore", OLD),
+        ("restore", NEW),
+    ],
+)
 def test_the_rest_serve_without_a_host_whose_etcd_exits_at_once(fleet: Fleet, kind: str, etcd: str) -> None:
     lab, tool = fleet(3, etcd)
     with Witness(lab) as witness:

@@ -26,13 +26,19 @@ from tests.site.test_pages import WRITTEN, commands
 pytestmark = pytest.mark.lab
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("page", ["lab.md", "lab.zh.md"])
-def test_the_documented_practice_commands_succeed(page: str, tmp_path: Path) -> None:
-    """The path that `lab up` prints is put where the page has dots; the cluster's name is typed where it is asked for."""
+def practice_commands(page: str) -> str:
+    """Return the page's block that begins with `lab up`, without its comments."""
     text = (ROOT / "docs" / page).read_text(encoding="utf-8")
     [block] = [each for each in re.findall(r"```sh\n(.*?)```", text, re.DOTALL) if "lab up" in each]
-    script = block.replace("fleetrecover lab up ", "up=$(fleetrecover lab up) ").replace("=…", '="$up"')
+    return re.sub(r" +#.*", "", block)
+
+
+@pytest.mark.slow
+def test_the_documented_practice_commands_succeed(tmp_path: Path) -> None:
+    """The path that `lab up` prints is put where the page has dots; the cluster's name is typed where it is asked for."""
+    block = practice_commands("lab.md")
+    assert practice_commands("lab.zh.md") == block
+    script = block.replace("fleetrecover lab up", "up=$(fleetrecover lab up)").replace("=…", '="$up"')
     script = re.sub(r"(?m)^fleetrecover recover", "fleetrecover recover --yes lab", script)
     script = re.sub(
         r"(?m)^fleetrecover diagnose", "! fleetrecover diagnose", script

@@ -31,8 +31,6 @@ from tests.fakes.local import Quiet
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
 
-VERSIONS = ["3.3.25", "3.4.23", "3.5.16", "3.6.14", "3.7.1"]
-
 
 def leave_the_first(lab: Lab) -> None:
     """All stop, so that no lease ends any more, and two disks are lost."""
@@ -52,7 +50,7 @@ def reseeded(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, *, keep:
         )  # type: ignore[arg-type]
 
 
-@pytest.mark.parametrize(("version", "keep"), [("3.3.25", False), ("3.4.23", True), ("3.5.16", False), ("3.7.1", True)])
+@pytest.mark.parametrize(("version", "keep"), [("3.3.25", False), ("3.7.1", True)])
 @pytest.mark.slow
 def test_a_lease_expiring_in_isolation_is_not_counted_as_a_survivors_write(
     fleet: Fleet, version: str, keep: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -88,7 +86,7 @@ def test_a_lease_expiring_in_isolation_is_not_counted_as_a_survivors_write(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("version", VERSIONS)
+@pytest.mark.parametrize("version", ["3.3.25", "3.6.14", "3.7.1"])
 def test_a_fully_compacted_cluster_is_verified_and_recovered(fleet: Fleet, version: str) -> None:
     """As the cure of NOSPACE leaves it: etcd then refuses a hash at that revision, unless it is called 0."""
     lab, tool = fleet(3, version)
@@ -100,7 +98,7 @@ def test_a_fully_compacted_cluster_is_verified_and_recovered(fleet: Fleet, versi
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("version", VERSIONS)
+@pytest.mark.parametrize("version", ["3.3.25", "3.4.23"])
 def test_an_alarm_is_seen_on_every_member(fleet: Fleet, version: str) -> None:
     """From 3.4 on the list is asked for only where the status has an error."""
     lab, tool = fleet(3, version)

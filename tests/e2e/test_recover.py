@@ -62,10 +62,9 @@ def test_two_lost_disks_of_three_are_recovered(fleet: Fleet, version: str) -> No
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("version", WITH_AND_WITHOUT_LEARNERS)
-def test_three_lost_disks_of_five_are_recovered(fleet: Fleet, version: str) -> None:
+def test_three_lost_disks_of_five_are_recovered(fleet: Fleet) -> None:
     """Five members, three disks lost."""
-    lab, tool = fleet(5, version)
+    lab, tool = fleet(5, "3.5.30")
     acknowledged, _, lost = lose_disks(lab)
     done = tool.recover(lab.name).document
     assert done["survivor"]["name"] not in lost

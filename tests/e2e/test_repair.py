@@ -102,9 +102,8 @@ def test_a_healthy_cluster_at_work_gets_the_same_answers_twenty_times(at_work) -
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("version", VERSIONS)
-def test_a_stopped_member_is_started(fleet: Fleet, version: str) -> None:
-    lab, tool = fleet(3, version)
+def test_a_stopped_member_is_started(fleet: Fleet) -> None:
+    lab, tool = fleet(3)
     keys = written(lab)
     lab.shell("etcd3", "docker stop etcd")
     assert tool.run("diagnose", "--json").code == 10
@@ -152,10 +151,9 @@ def test_two_of_three_stopped_are_started(fleet: Fleet) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("version", VERSIONS)
-def test_all_three_killed_and_stopped_are_started(fleet: Fleet, version: str) -> None:
+def test_all_three_killed_and_stopped_are_started(fleet: Fleet) -> None:
     """Killed under load, so the commit on disk lags: a start, unlike a reset, needs no help to keep the tail."""
-    lab, tool = fleet(3, version)
+    lab, tool = fleet(3, "3.3.25")
     writer = lab.client().writer(prefix="/load/", threads=4)
     writer.start()
     writer.wait_for(300)

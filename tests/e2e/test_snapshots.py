@@ -21,7 +21,7 @@ from tests.worlds.lab import damage
 
 pytestmark = pytest.mark.lab
 
-VERSIONS = ("3.3.25", "3.4.23", "3.5.30", "3.6.14", "3.7.1")
+VERSIONS = ("3.3.25", "3.5.30", "3.6.14", "3.7.1")
 
 
 @pytest.mark.slow

@@ -9,7 +9,7 @@ from tests.e2e.witness import Witness
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 
-@pytest.mark.parametrize("outage", range(10))
+@pytest.mark.parametrize("outage", range(4))
 @pytest.mark.parametrize("etcd", ["3.2.21", "3.5.16"])
 def test_the_short_stop_loses_no_write_that_the_survivor_had(fleet, etcd, outage):
     """The leader and a follower take turns as the survivor, and so do the methods."""

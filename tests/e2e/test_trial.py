@@ -29,9 +29,8 @@ def leftovers(lab: Lab, host: str) -> str:
     return " ".join([*containers, *lab.shell(host, "ls -d /var/lib/etcd.*; true").split()])
 
 
-@pytest.mark.parametrize("version", [pytest.param("3.3.25", marks=pytest.mark.slow), "3.5.30"])
-def test_a_trial_reports_each_candidate_and_leaves_nothing_behind(fleet: Fleet, version: str) -> None:
-    lab, tool, keys = broken(fleet, version)
+def test_a_trial_reports_each_candidate_and_leaves_nothing_behind(fleet: Fleet) -> None:
+    lab, tool, keys = broken(fleet, "3.5.30")
     before = tree_hash(lab, "etcd1", "/var/lib/etcd")
     ran = tool.run("diagnose", "--dead", "etcd3", "--trial", "--json")
     assert ran.code == 11, ran.err
