@@ -12,6 +12,7 @@ from fleetrecover.runtime import manual
 from fleetrecover.runtime.containers import ContainerManualCommands
 from fleetrecover.runtime.static_pod import PodManualCommands
 from fleetrecover.runtime.systemd import ServiceManualCommands
+from tests.test_layers import all_nodes
 
 TESTS = Path(__file__).parent
 SOURCE = TESTS.parent / "fleetrecover"
@@ -90,7 +91,7 @@ def advised():
                 found.add(f"{name} with crictl")
     for path in SOURCE.rglob("*.py"):
         if path.relative_to(SOURCE).parts[0] not in NOT_ADVICE:
-            for node in ast.walk(ast.parse(path.read_text())):
+            for node in all_nodes(path):
                 if isinstance(node, ast.Call):
                     found.update(_in_call(node))
     return found

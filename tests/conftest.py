@@ -85,9 +85,9 @@ _cases: Counter[str] = Counter()
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_itemcollected(item: pytest.Item) -> None:
-    """Turn `sampled(first, every=3)` into `long` and `slow` on each case, early enough for `-m` to see them.
+    """Turn `sampled(first)` into `long` and `slow` on each case, early enough for `-m` to see them.
 
-    The first `first` cases keep their tier. Of the others, one in `every` is long and the rest are slow.
+    The first `first` cases keep their tier. Of the others, one in ten is long and the rest are slow.
     """
     marker = item.get_closest_marker("sampled")
     if marker is None:
@@ -96,7 +96,7 @@ def pytest_itemcollected(item: pytest.Item) -> None:
     beyond = _cases[test] - marker.kwargs["first"]
     _cases[test] += 1
     if beyond >= 0:
-        item.add_marker(pytest.mark.slow if beyond % marker.kwargs.get("every", 3) else pytest.mark.long)
+        item.add_marker(pytest.mark.slow if beyond % 10 else pytest.mark.long)
 
 
 @pytest.hookimpl(wrapper=True)

@@ -305,7 +305,7 @@ FEW = [pytest.param(25, marks=pytest.mark.long), pytest.param(1, marks=pytest.ma
 """Each how many-th command is broken: a few each time, at night every one."""
 
 
-@pytest.mark.sampled(first=0, every=6)
+@pytest.mark.slow
 @pytest.mark.parametrize("stride", FEW)
 @pytest.mark.parametrize("before", [True, False], ids=["before", "after"])
 @pytest.mark.usefixtures("streamed")
@@ -359,6 +359,7 @@ def test_undo_withdraws_the_installed_data_and_restores_the_original(tmp_path: P
     assert made.read(1, part="withdrawn").hard_state.term == TERM
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("end", "sent"), [(b"\0", False), (b"\1", True)])
 def test_trailing_zeros_of_a_database_are_not_sent(tmp_path: Path, end: bytes, sent: bool) -> None:
     """etcd 3.5 has 16 MB of them. Whatever else stands there is, so that every host has the same bytes."""
@@ -391,7 +392,7 @@ class Line(LocalTransport):
         return done
 
 
-@pytest.mark.sampled(first=0)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("speed", "lacks", "encrypted", "packed"),
     [

@@ -15,7 +15,7 @@ from tests import forked
 
 HERE = Path(__file__).parent
 KINDS = sorted({path.parent.name.partition("-")[0] for path in HERE.glob("*/case.json")} - {"own"})  # test_own.py
-COSTLY = ("dk", "sn", "sv")
+COSTLY = ("dk", "et", "known", "sn", "ssh", "sv")
 """The kinds whose cases take longest. Only `make test-all` runs them."""
 
 

@@ -49,7 +49,7 @@ def made(name: str, capsys: pytest.CaptureFixture[str]) -> list[str]:
     return judge(expect, (said.out + said.err).replace(str(HERE / name), ""), code, value)
 
 
-@pytest.mark.sampled(first=1, every=5)
+@pytest.mark.sampled(first=1)
 @pytest.mark.parametrize("name", OWN)
 def test_each_inventory_case_gives_the_expected_values_without_ansible(
     name: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]

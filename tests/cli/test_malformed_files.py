@@ -173,7 +173,7 @@ def run(
 MAKERS = (of_init, of_hosts, of_inspect)
 
 
-@pytest.mark.sampled(first=0)
+@pytest.mark.slow
 @pytest.mark.parametrize("make", MAKERS)
 def test_mutated_input_files_cause_no_crash(
     make: Maker, tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch

@@ -99,7 +99,7 @@ def on_a_terminal(tmp_path: Path, *words: str, **environment: str) -> str:
     return said.decode()
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_colours_on_a_terminal_and_none_with_no_color(tmp_path: Path) -> None:
     assert "\x1b[" in on_a_terminal(tmp_path, "diagnose")
     assert "\x1b[" not in on_a_terminal(tmp_path, "diagnose", NO_COLOR="1")

@@ -33,7 +33,7 @@ def test_no_module_with_probes_is_forgotten() -> None:
     assert len(PROBES) >= 30
 
 
-@pytest.mark.sampled(first=1, every=5)
+@pytest.mark.sampled(first=1)
 @pytest.mark.parametrize("name", PROBES)
 def test_any_answer_is_a_value_or_a_format_error(name: str) -> None:
     rng, probe = random.Random(f"{SEED} {name}"), PROBES[name]

@@ -39,7 +39,7 @@ def preallocated(path: Path, pieces: dict[int, bytes]) -> bytes:
     return path.read_bytes()
 
 
-@pytest.mark.sampled(first=0, every=4)
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("shell", EACH_SHELL)
 @pytest.mark.parametrize("tool", ["filefrag", "none", "odd words"])
 @pytest.mark.parametrize("kind", WRITTEN)

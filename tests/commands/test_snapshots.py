@@ -215,7 +215,7 @@ def test_the_schedule_saves_verifies_and_prunes_only_its_own_snapshots(shell: li
     assert (status.outcome, status.name, status.every, status.keep, status.failures) == ("saved", new, 1, 3, 0)
 
 
-@pytest.mark.sampled(first=1, every=5)
+@pytest.mark.sampled(first=1)
 @pytest.mark.parametrize("trouble", ["unhealthy", "unsavable", "damaged", "cut", "empty"])
 def test_the_schedule_prunes_nothing_while_saves_fail(shell: list[str], tmp_path: Path, trouble: str) -> None:
     """rancher#36492: good snapshots were pruned after the outage."""
@@ -341,7 +341,7 @@ def newest(node: Node) -> str:
     return dict(line.partition("=")[::2] for line in lines)["name"]
 
 
-@pytest.mark.sampled(first=0, every=4)
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("keep", [1, 2, 6])
 def test_snapshots_named_with_a_future_time_are_pruned_first(shell: list[str], tmp_path: Path, keep: int) -> None:
     """Names of a time that is yet to come are the oldest: else each new one would be removed as it is written."""

@@ -149,7 +149,7 @@ def test_holding_a_unit_blocks_its_start_and_stops_nothing(world: World) -> None
     assert run(world.shell, Command("x", f"systemctl start {UNIT}"), world.tools, WORLD=str(world.root)).returncode == 1
 
 
-@pytest.mark.sampled(first=1, every=5)
+@pytest.mark.sampled(first=1)
 @pytest.mark.parametrize(
     ("state", "was"),
     [

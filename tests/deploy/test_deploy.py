@@ -87,7 +87,7 @@ def test_the_cronjob_is_a_valid_kubernetes_manifest() -> None:
     assert {mount["name"] for mount in container["volumeMounts"]} == {volume["name"] for volume in pod["volumes"]}
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_the_nomad_job_is_valid_hcl_and_calls_existing_commands() -> None:
     hcl = pytest.importorskip("hcl2", reason="python-hcl2 is not installed")
     text = (DEPLOY / "fleetrecover.nomad.hcl").read_text()

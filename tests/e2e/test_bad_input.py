@@ -84,6 +84,7 @@ def test_unknown_and_changed_host_keys_block_the_login(fleet: Fleet, tmp_path: P
     assert ran.code == 12, ran.err
 
 
+@pytest.mark.slow
 def test_a_rejected_login_and_missing_sudo_are_reported(fleet: Fleet, tmp_path: Path) -> None:
     """A login that is refused, and one that may not sudo, are told as such; one that may works as root does."""
     _, tool = fleet(3)
@@ -147,6 +148,7 @@ def test_members_of_two_clusters_block_the_recovery(fleet: Fleet) -> None:
     assert everything(lab) == before
 
 
+@pytest.mark.slow
 def test_run_config_recreates_the_container(fleet: Fleet) -> None:
     """What it prints, run as it is, gives the same container; a container that is not there is told."""
     lab, tool = fleet(3)

@@ -144,8 +144,9 @@ def member_of(tool: Tool, directory: Path) -> str:
     return str(found.document["log"]["nodeId"])
 
 
-@pytest.mark.parametrize("method", ["reseed", pytest.param("reset", marks=pytest.mark.slow)])
-@pytest.mark.parametrize("stop", ["graceful", pytest.param("killed", marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize("method", ["reseed", "reset"])
+@pytest.mark.parametrize("stop", ["graceful", "killed"])
 def test_equal_wals_keep_their_survivor_whatever_the_fence_flushes(fleet: Fleet, method: str, stop: str) -> None:
     """With pre-vote, a member without a leader writes nothing. Its last commit index reaches the WAL only at a graceful stop."""
     lab, tool = fleet(4, "3.5.30")

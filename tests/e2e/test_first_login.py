@@ -227,6 +227,7 @@ def test_an_account_that_sudo_refuses_is_told_what_it_may_not_use(newcomer):
     assert not (operator.home / "hosts.toml").exists()
 
 
+@pytest.mark.slow
 def test_advised_commands_keep_a_typed_inventory_beside_that_of_another_cluster(newcomer, tmp_path):
     lab, _ = newcomer(3)
     password = secrets.token_hex(12)

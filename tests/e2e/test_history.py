@@ -40,6 +40,17 @@ def with_a_past(lab, tool):
     restored(tool, lab, "past", "--replace-living")
 
 
+def test_the_command_that_history_prints_brings_back_deleted_keys(fleet):
+    lab, tool = fleet(1)
+    client = lab.client()
+    keys = client.fill("/app/", 250)
+    client.delete("/app/")
+    client.put("/later", "stays")
+    client.compact()
+    typed(tool, lab, document(tool, "history")["next"])
+    assert client.read("/", "etcd1") == keys | {"/later": "stays"}
+
+
 @SLOW
 @pytest.mark.parametrize(
     ("runtime", "etcd"),

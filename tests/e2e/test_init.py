@@ -66,6 +66,7 @@ def test_init_works_from_a_node_with_or_without_quorum(fleet: Fleet, tmp_path: P
     assert all(f'address = "{address}"' in alone.stdout for address in addresses)
 
 
+@pytest.mark.slow
 def test_a_host_key_that_is_not_known_is_never_connected_to(fleet: Fleet, tmp_path: Path) -> None:
     lab, _ = fleet(3, "3.4.23")
     nobody = tmp_path / "known_hosts"

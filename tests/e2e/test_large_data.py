@@ -72,7 +72,8 @@ def compacted_with_leases(lab):
         connection.request("POST", "/v3/kv/put", {"key": encode("/leased"), "value": encode("x"), "lease": lease})
 
 
-@pytest.mark.parametrize("version", ["3.5.16", pytest.param("3.7.1", marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize("version", ["3.5.16", "3.7.1"])
 def test_a_reset_boots_the_copy_once_and_the_serving_member_confirms_its_hash(at_work, version):
     lab, tool, work = at_work(version)
     compacted_with_leases(lab)

@@ -81,6 +81,7 @@ def stated(text: str, lost: tuple[float, float]) -> set[tuple[float, float]]:
     return windows
 
 
+@pytest.mark.slow
 def test_a_resumed_run_and_its_report_state_the_first_window(fleet: Fleet, tmp_path: Path) -> None:
     """It also runs as on macOS: the diagnosis with ssh(1), and the recovery with Paramiko."""
     lab, tool = fleet(3, "3.5.16")

@@ -12,7 +12,6 @@ from tests.e2e.advice import quoted
 from tests.e2e.kube import Kube
 
 pytestmark = pytest.mark.lab
-slow = pytest.mark.slow
 
 DATABASE = "/var/lib/etcd/member/snap/db"
 
@@ -41,13 +40,14 @@ def recover_without(lab, tool, dead, method):
     return recovered.document["run"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("etcd", "method", "was_leader", "only_in_wal"),
     [
         ("3.4.23", "reset", True, True),
-        pytest.param("3.5.16", "reseed", False, True, marks=slow),
-        pytest.param("3.5.16", "reseed", True, False, marks=slow),
-        pytest.param("3.2.21", "reset", False, False, marks=slow),
+        ("3.5.16", "reseed", False, True),
+        ("3.5.16", "reseed", True, False),
+        ("3.2.21", "reset", False, False),
     ],
 )
 def test_the_printed_commands_bring_back_what_only_the_lost_writes_created(
@@ -135,7 +135,7 @@ def has_given_up_dead_members(kube):
     return True
 
 
-@slow
+@pytest.mark.slow
 @pytest.mark.parametrize("method", ["reseed", "reset"])
 def test_an_object_that_only_the_dead_members_had_comes_back_under_an_api_server(fleet, method):
     lab, tool = fleet(3, "3.5.16", kubernetes_version="1.34.3")

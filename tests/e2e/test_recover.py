@@ -122,6 +122,7 @@ def test_two_members_with_their_data_are_started_not_reset(fleet: Fleet) -> None
     assert_whole(lab, tool, acknowledged)
 
 
+@pytest.mark.slow
 def test_a_reseed_at_work_survives_a_power_cut_and_leaves_nothing_to_do(at_work) -> None:
     """The force flag is nowhere, and all is flushed: the cluster comes back as it was, by itself."""
     lab, tool, work = at_work()

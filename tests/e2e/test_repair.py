@@ -13,10 +13,9 @@ from tests.e2e.tool import Tool, leader_of, original_containers
 
 pytestmark = pytest.mark.lab
 
-# `make test` uses 3.3.25, which has no learners, where a member is replaced
 VERSIONS = ("3.3.25", "3.7.1")
 """The oldest and the newest. A replacement also runs on 3.4, the first version with learners."""
-REPLACED = ("3.3.25", *(pytest.param(each, marks=pytest.mark.slow) for each in ("3.4.23", "3.7.1")))
+REPLACED = ("3.3.25", "3.4.23", "3.7.1")
 
 STOPPED = "until docker update --restart=always etcd; do sleep 0.2; done; docker stop etcd"
 """An engine does not take the policy while the container is ending."""
@@ -48,6 +47,7 @@ def assert_whole(
     assert {client.get("/after", host) for host in hosts} == {"repair"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", REPLACED)
 def test_a_wiped_member_is_replaced(at_work, version: str) -> None:
     lab, tool, work = at_work(version)
@@ -101,7 +101,6 @@ def test_a_healthy_cluster_at_work_gets_the_same_answers_twenty_times(at_work) -
         assert answers() == first
 
 
-@pytest.mark.slow
 def test_a_stopped_member_is_started(fleet: Fleet) -> None:
     lab, tool = fleet(3)
     keys = written(lab)

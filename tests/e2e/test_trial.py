@@ -30,7 +30,7 @@ def leftovers(lab: Lab, host: str) -> str:
 
 
 def test_a_trial_reports_each_candidate_and_leaves_nothing_behind(fleet: Fleet) -> None:
-    lab, tool, keys = broken(fleet, "3.5.30")
+    lab, tool, keys = broken(fleet, "3.5.16")
     before = tree_hash(lab, "etcd1", "/var/lib/etcd")
     ran = tool.run("diagnose", "--dead", "etcd3", "--trial", "--json")
     assert ran.code == 11, ran.err

@@ -45,6 +45,7 @@ def password(kube, name):
     return b64decode(kube.get(f"secrets/shop/{name}")["data"]["password"]).decode()
 
 
+@pytest.mark.slow
 def test_one_printed_command_reverses_a_large_accident(fleet):
     lab, tool = fleet(1, "3.5.16", kubernetes_version="1.34.3")
     kube = Kube(lab)

@@ -11,7 +11,7 @@ from fleetrecover.errors import FormatError
 from tests.etcd import fuzz
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_mutated_inputs_are_parsed_or_refused_quickly() -> None:
     scores = fuzz.run(200 * len(fuzz.TARGETS), seed=7)
     for score in scores.values():
@@ -30,7 +30,7 @@ def test_the_fuzz_seed_inputs_are_valid() -> None:
     assert [source.facts.storage_version for source in fuzz.SOURCES] == ["3.7.0", "3.6.0", "3.7.0"]
 
 
-@pytest.mark.sampled(first=4, every=5)
+@pytest.mark.sampled(first=4)
 @pytest.mark.parametrize("target", fuzz.TARGETS, ids=lambda target: target.name)
 @given(data=st.binary(max_size=4096))
 @settings(max_examples=60, deadline=None, suppress_health_check=[HealthCheck.too_slow])

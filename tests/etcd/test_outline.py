@@ -127,7 +127,7 @@ def test_a_diverged_entry_is_found(tmp_path):
     assert compare_logs(ours, read_log(one)).fork is None
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize("bit", [1, 0x80])
 def test_damage_in_any_byte_of_a_record_is_judged_alike(bit):
     writer = busy(6, size=2)
@@ -165,12 +165,11 @@ def test_the_recorded_logs_of_real_members_read_alike(version):
     assert runs, "this version's entries are sent whole"
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize("spoil", [fuzz.mutate, fuzz.reseal])
-@pytest.mark.parametrize("files", [30, pytest.param(150, marks=pytest.mark.slow)])
-def test_random_damage_is_judged_alike(spoil, files):
+def test_random_damage_is_judged_alike(spoil):
     dice, [(name, data)] = random.Random(1), busy(30, size=20).done()
-    for _ in range(files):
+    for _ in range(150):
         both_ways.compare([(name, spoil(dice, data))])
 
 

@@ -111,6 +111,7 @@ def test_without_advancing_the_commit_index_the_last_write_is_lost(version: str,
         assert etcdctl.parse_get(cluster.ctl("get", last, "-w", "json").stdout).count == 0
 
 
+@pytest.mark.slow
 def test_advancing_the_commit_index_keeps_all_writes_after_a_kill_under_load(version: str, tmp_path: Path) -> None:
     """Several writers, SIGKILL of all; then every acknowledged write is there."""
     with Cluster(version, tmp_path / "cluster", size=3) as cluster:
@@ -165,6 +166,7 @@ def entry_offsets(data: bytes) -> list[int]:
     return found
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("where", [0.3, 1.0])
 def test_etcd_fails_to_start_on_a_wal_that_the_reader_calls_damaged(version: str, tmp_path: Path, where: float) -> None:
     _, source = recorded(version, tmp_path)
@@ -248,6 +250,7 @@ def test_a_live_database_is_read_correctly_or_marked_unstable(version: str, tmp_
         assert facts.consistent_index == status.raft_index
 
 
+@pytest.mark.slow
 def test_the_status_of_a_large_snapshot_matches_etcds(version: str, tmp_path: Path) -> None:
     """Branch pages, overflow pages, deletions and a compaction: the hash is etcd's."""
     with Cluster(version, tmp_path) as cluster:

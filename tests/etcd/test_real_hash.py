@@ -80,6 +80,7 @@ def test_members_agree_and_an_old_revision_keeps_its_hash(pair: Cluster) -> None
     assert (answer.error_text, len(answer.text) < 100) == ("", True), "nothing but the hash leaves the node"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "shell", [("busybox", "sh"), *(pytest.param((each,), marks=pytest.mark.slow) for each in ("sh", "bash"))]
 )

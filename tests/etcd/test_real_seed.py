@@ -31,6 +31,7 @@ def hashes(cluster: Cluster, nodes: list[Node], revision: int) -> set[int]:
     return {etcdctl.parse_endpoint_hashkv(cluster.ctl(*asked, "-w", "json", node=n).stdout)[0].hash for n in nodes}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("version", "snap"), WORLDS)
 def test_reseeded_members_have_every_write_and_dead_members_are_removed(
     version: str, snap: bool, tmp_path: Path

@@ -205,7 +205,7 @@ def test_flipped_byte_of_a_snapshot_is_seen(version: str) -> None:
     assert not snapshot.verify(io.BytesIO(bytes(content))).sound
 
 
-@pytest.mark.sampled(first=0)
+@pytest.mark.slow
 def test_no_flipped_bit_goes_unnoticed(version: str) -> None:
     """Any bit of the records: damage, or the same log when it is a bit of the padding. Never a shorter log."""
     directory = cases.directories(version, "single")["n1"]

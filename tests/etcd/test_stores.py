@@ -424,7 +424,7 @@ def ahead_of_its_commit(cluster: Cluster) -> Node:
     raise AssertionError("twelve times the commit was on the disk")
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("version", "flags"),
     [

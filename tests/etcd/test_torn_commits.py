@@ -123,10 +123,8 @@ def state_of(content):
     return (db.consistent_index, db.revision, live), buckets[b"lease"].keys()
 
 
-@pytest.mark.parametrize(
-    ("version", "count"),
-    [("3.5.16", 16), *(pytest.param(version, 60, marks=pytest.mark.slow) for version in ("3.4.23", "3.5.16"))],
-)
+@pytest.mark.slow
+@pytest.mark.parametrize(("version", "count"), [("3.4.23", 60), ("3.5.16", 60)])
 def test_no_database_that_lost_a_page_of_its_last_commit_passes_with_wrong_content(version, count, tmp_path):
     """`pytest -rP` shows how often each outcome occurred."""
     commits, logged, granted_at = consecutive_commits(version, tmp_path, count + 3)

@@ -88,7 +88,7 @@ def test_a_saved_survey_gives_the_same_result_at_each_step_of_a_recovery(made: d
     assert count > 1
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_saved_survey_gives_the_same_result_in_generated_scenarios() -> None:
     verdicts = set()
     for seed in range(40):

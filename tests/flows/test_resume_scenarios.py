@@ -31,7 +31,7 @@ def in_place_on(name: str) -> Callable[[World, str], bool]:
     )
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize(("size", "lost"), [(2, ("n2",)), (3, ("n2", "n3")), (5, ("n3", "n4", "n5"))])
 def test_recover_does_not_wait_for_reseeded_voters_that_lost_their_data(size: int, lost: tuple[str, ...]) -> None:
     """The survivor's new data lists them as voters, but their machines were replaced before they started."""

@@ -207,7 +207,7 @@ CASES = [
 
 
 @pytest.mark.parametrize(("version", "name"), CASES)
-@pytest.mark.sampled(first=0, every=2)
+@pytest.mark.sampled(first=0)
 def test_every_write_is_saved(pasts, hosts, version, name):
     row = ROWS[name]
     past = pasts(version, row.aged)
@@ -410,7 +410,7 @@ def another_value(member, _past):
     damage.overwrite(database, database.read_bytes().index(b"a1..", at), b"zz")
 
 
-@pytest.mark.sampled(first=0)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("own", "other", "backup", "base", "verified"),
     [
@@ -445,6 +445,7 @@ def restarted_and_written_to(member, past):
         cluster.stop(cluster.nodes[0])
 
 
+@pytest.mark.slow
 def test_a_write_that_was_lost_before_etcd_ran_again_is_found_beside_a_damaged_database(pasts, hosts):
     hosts.add(pasts(), damage.last_leaf_short, restarted_and_written_to)
     assert not hosts.examine().damage
@@ -468,6 +469,7 @@ def test_the_snapshot_that_a_cluster_was_restored_from_is_a_base(pasts, hosts, v
     assert hosts.examine(base=str(past.origin)).pair.base.sha256 == node.pair.base.sha256
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("raised", [0, BUMP])
 def test_the_record_of_a_restore_or_the_wal_tells_its_snapshot_from_others(pasts, hosts, raised):
     past, member = pasts(aged=False), hosts.add(pasts(aged=False))
@@ -510,6 +512,7 @@ def test_the_members_from_before_a_restore_do_not_come_back(pasts, hosts, versio
     assert hosts.survey.node("n2").pair is not None
 
 
+@pytest.mark.slow
 def test_a_truncated_database_keeps_its_remaining_pages_on_request(pasts, hosts):
     member = hosts.add(pasts(), damage.old_leaf_moved_to_the_end)
     os.truncate(member / "snap/db", damage.facts_of(member / "snap/db").size - damage.PAGE)
@@ -519,6 +522,7 @@ def test_a_truncated_database_keeps_its_remaining_pages_on_request(pasts, hosts)
     assert keys.items() < pasts().state[1].items()
 
 
+@pytest.mark.slow
 def test_a_damaged_database_is_downloaded_once_until_it_changes(pasts, hosts):
     member = hosts.add(pasts(), damage.last_commit_torn)
     survey, memory, downloads = hosts.surveyed(), ReadCache(), []
@@ -596,6 +600,7 @@ def test_an_intact_database_stays_on_its_host(pasts, hosts):
     assert sum(len(result.stdout) for result in sent) < 100_000 < survey.nodes[0].db.size / 5
 
 
+@pytest.mark.slow
 def test_a_host_without_perl_has_its_database_checked_on_the_bastion(pasts, hosts, tmp_path):
     for tool in Path("/usr/bin").iterdir():
         if not tool.name.startswith("perl"):
@@ -764,6 +769,7 @@ SEEDS = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("version", "history", "seeds"), SEEDS)
 def test_random_damage_never_loses_writes_silently(pasts, tmp_path, version, history, seeds):
     """`pytest -rP` shows how often each outcome occurred."""

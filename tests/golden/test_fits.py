@@ -25,7 +25,7 @@ def size_for(hosts: int) -> tuple[int, int]:
     return (80, 24) if hosts <= 3 else (100, 40)
 
 
-@pytest.mark.sampled(first=0, every=5)
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("name", names())
 def test_every_commands_output_fits_the_screen(name: str) -> None:
     there = scene(name)
@@ -41,7 +41,7 @@ def test_every_commands_output_fits_the_screen(name: str) -> None:
         assert not too_wide, (words, too_wide)
 
 
-@pytest.mark.sampled(first=5, every=5)
+@pytest.mark.sampled(first=5)
 @pytest.mark.parametrize("name", names())
 def test_hidden_output_is_shown_by_the_suggested_verbose_command(name: str) -> None:
     there = scene(name)
@@ -60,7 +60,7 @@ def test_hidden_output_is_shown_by_the_suggested_verbose_command(name: str) -> N
             assert f"fleetrecover {words} -v" in commands_in(short)
 
 
-@pytest.mark.sampled(first=2, every=5)
+@pytest.mark.sampled(first=2)
 @pytest.mark.parametrize("name", names())
 def test_a_diagnosis_has_a_short_verdict_the_table_and_no_long_command_inside_a_sentence(name: str) -> None:
     there = scene(name)

@@ -272,7 +272,7 @@ def longest(fleet: UndoFleet) -> int:
     return max(node.log.last.index for node in fleet.survey().nodes if node.log is not None)
 
 
-@pytest.mark.sampled(first=1, every=5)
+@pytest.mark.sampled(first=1)
 @pytest.mark.parametrize(
     ("name", "takes_back"), [*((name, False) for name in FLEETS), *((name, True) for name in RESTORES)]
 )
@@ -288,7 +288,7 @@ def test_following_the_hints_ends_in_a_healthy_cluster(name: str, takes_back: bo
     assert sum(not command.startswith("diagnose") for command in person.typed) <= 5, person.typed
 
 
-@pytest.mark.sampled(first=3, every=5)
+@pytest.mark.sampled(first=3)
 @pytest.mark.parametrize("seed", SEEDS)
 def test_hints_in_generated_scenarios_end_in_recovery_or_escalation(seed: int) -> None:
     """The operator of the worlds goes by the hints alone; a ring, a refused hint and a loss are failures."""

@@ -38,10 +38,19 @@ def scripts():
                 yield label, value
 
 
+def shortest_with_each_file():
+    """Yield the shortest script that has each file of commands/scripts. Most of the others repeat those files."""
+    by_length = sorted(scripts(), key=lambda each: len(each[1]))
+    for file in FILES:
+        first_line = file.read_text().splitlines()[0]
+        yield next((label, script) for label, script in by_length if first_line in script)
+
+
 @pytest.mark.long
 @pytest.mark.skipif(not shutil.which("shellcheck"), reason="needs shellcheck, which `make test` installs")
-def test_shellcheck_has_no_warning(tmp_path):
-    for label, script in {script: (label, script) for label, script in scripts()}.values():
+@pytest.mark.parametrize("chosen", [shortest_with_each_file, pytest.param(scripts, marks=pytest.mark.slow)])
+def test_shellcheck_has_no_warning(tmp_path, chosen):
+    for label, script in {script: (label, script) for label, script in chosen()}.values():
         (tmp_path / label.replace(" ", "-")).write_text(script)
     options = ["--shell=sh", "--severity=warning", "--format=gcc", f"--exclude={','.join(INTENDED)}"]
     names = sorted(each.name for each in tmp_path.iterdir())

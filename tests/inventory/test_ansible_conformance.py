@@ -26,7 +26,7 @@ needs_ansible = pytest.mark.skipif(importlib.util.find_spec("ansible") is None, 
 INVENTORIES = int(os.environ.get("FLEETRECOVER_INVENTORIES", "100"))
 
 
-@pytest.mark.sampled(first=0)
+@pytest.mark.slow
 @needs_ansible
 @pytest.mark.parametrize("count", [10, pytest.param(INVENTORIES, marks=pytest.mark.long)])
 def test_hosts_and_variables_match_ansibles_own_reading(tmp_path: Path, count: int) -> None:

@@ -46,7 +46,7 @@ ODD_NODES: dict[str, tuple[dict[str, object], str, str]] = {
 }
 
 
-@pytest.mark.sampled(first=6, every=5)
+@pytest.mark.sampled(first=6)
 @pytest.mark.parametrize("form", ["cluster.yml", "cluster.rkestate", "rancher.yml"])
 @pytest.mark.parametrize("case", ODD_NODES)
 def test_a_misspelt_rke_node_key_is_reported_with_a_suggestion(
@@ -138,7 +138,7 @@ ODD_VARIABLES = {
 }
 
 
-@pytest.mark.sampled(first=6, every=5)
+@pytest.mark.sampled(first=6)
 @pytest.mark.parametrize("form", ["ini", "yml", "group_vars", "list.json"])
 @pytest.mark.parametrize("word", ODD_VARIABLES)
 def test_a_misspelt_ansible_variable_gets_a_suggestion(

@@ -67,7 +67,7 @@ def test_recovery_time_runs_until_all_members_stay_available() -> None:
     assert gone.stop() is None
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_the_drill_shell_finds_the_inventory_and_records_commands(tmp_path: Path) -> None:
     place = tmp_path / "with space"
     logins = {"etcd1": ["ssh", "-V", "-o", "a b"]}

@@ -19,7 +19,7 @@ from fleetrecover.cli.subcommands.lab import app
 from fleetrecover.errors import Held, InputError, Refused
 from fleetrecover.lab import Lab, LabError, fleet, host, layout, lock, rke, system, systemd
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 
 def ssh(lab: Lab, name: str, command: str, user: str = "root") -> subprocess.CompletedProcess[str]:
@@ -71,7 +71,6 @@ class TestHosts:
             healthy.power_off("etcd9")
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(not systemd.PROGRAM.exists(), reason="systemd is not installed on this machine")
 @pytest.mark.parametrize("runtime", ["systemd", "docker,systemd"])
 def test_etcd_can_run_as_a_systemd_unit(runtime: str) -> None:
@@ -97,7 +96,6 @@ def test_etcd_can_run_as_a_systemd_unit(runtime: str) -> None:
 
 
 class TestBreaking:
-    @pytest.mark.slow
     def test_a_power_cut_kills_all_processes_and_keeps_the_disk(self, healthy: Lab) -> None:
         client = healthy.client()
         with client.writer(threads=4) as writer:
@@ -120,7 +118,6 @@ class TestBreaking:
                 connection.recv(1)
         healthy.power_on("etcd1")
 
-    @pytest.mark.slow
     def test_the_minority_notices_a_cut_cable(self, lab: Lab) -> None:
         client = lab.client()
         lab.cut("etcd1")
@@ -148,7 +145,6 @@ class TestBreaking:
         with pytest.raises(LabError, match="powered off"):
             lab.shell("etcd2", "true")
 
-    @pytest.mark.slow
     def test_stopping_dockerd_stops_its_containers_and_a_crash_does_not(self, healthy: Lab) -> None:
         healthy.stop_dockerd("etcd1")
         assert host.etcd_pids(healthy.host("etcd1")) == []
@@ -167,7 +163,6 @@ class TestBreaking:
         assert lab.exec("etcd3", ["sh", "-c", "echo x >/var/lib/one-more"]).returncode == 0
         lab.shell("etcd3", "rm /var/lib/one-more")
 
-    @pytest.mark.slow
     def test_disk_certificate_and_cron_faults_take_effect(self, lab: Lab) -> None:
         """As it is typed: a member that began anew, exchanged disks, a lost certificate, cron; the last two are taken back."""
 
@@ -204,7 +199,6 @@ class TestBreaking:
 
 
 class TestShapes:
-    @pytest.mark.slow
     def test_the_lab_can_run_a_control_plane_and_bind_an_internal_address(self, base: Path) -> None:
         lab = Lab.up("killed", nodes=1, directory=base, kubernetes=True, internal=True)
         names = lab.shell("etcd1", "docker ps --format {{.Names}} --filter status=running").split()
@@ -221,7 +215,6 @@ class TestShapes:
 
 
 class TestReset:
-    @pytest.mark.slow
     @pytest.mark.parametrize("version", ["3.3.25", "3.5.16", "3.5.30", "3.4.23"])
     def test_the_lab_runs_another_etcd_version(self, shared: Lab, version: str) -> None:
         shared.reset_etcd(version)
@@ -230,7 +223,6 @@ class TestReset:
             assert shared.client().verify(written, one.name).whole
         assert f", {version}, " in shared.etcdctl("etcd1", "endpoint", "status").stdout
 
-    @pytest.mark.slow
     def test_everything_broken_at_once_is_repaired(self, lab: Lab) -> None:
         lab.client().put("/old", "x")
         lab.power_off("etcd1")
@@ -340,7 +332,6 @@ MOMENTS: dict[str, Callable[[Path, str], bool]] = {
 
 
 class TestCleanliness:
-    @pytest.mark.slow
     @pytest.mark.parametrize("moment", MOMENTS)
     def test_leftovers_of_a_killed_lab_up_can_be_cleared(self, base: Path, moment: str, tmp_path: Path) -> None:
         path, said = base / "killed", tmp_path / "said"
@@ -355,7 +346,6 @@ class TestCleanliness:
         assert leftovers(path) == []
         assert list(base.iterdir()) == []
 
-    @pytest.mark.slow
     def test_lab_up_works_after_a_killed_one_and_beside_another_lab(self, base: Path, healthy: Lab) -> None:
         path = base / "killed"
         child = subprocess.Popen([sys.executable, "-c", UP, str(base)], stdout=subprocess.DEVNULL)
@@ -377,13 +367,11 @@ class TestCleanliness:
             Lab.up("killed", nodes=1, directory=base)
         assert leftovers(base / "killed") == []
 
-    @pytest.mark.slow
     def test_an_unavailable_version_is_refused_with_the_available_ones(self, base: Path) -> None:
         with pytest.raises(InputError, match=r"no etcd 0\.0\.1; it has .*3\.4\.23"):
             Lab.up("killed", nodes=1, etcd="0.0.1", directory=base)
         assert leftovers(base / "killed") == []
 
-    @pytest.mark.slow
     def test_a_lab_whose_state_is_gone_can_be_cleared(self, base: Path) -> None:
         Lab.up("killed", nodes=1, directory=base)
         (base / "killed/lab.json").write_text("{")

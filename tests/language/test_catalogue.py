@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import ast
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 import pytest
 from babel.messages import Catalog
@@ -16,6 +16,7 @@ from fleetrecover import errors
 from fleetrecover.language.message import Placeholder, parse
 from tests.language.catalogue import KEYWORDS, MO, PACKAGE, compiled, extracted, forms, translations, untranslated
 from tests.language.test_commands import english_in
+from tests.test_layers import all_nodes
 
 pytestmark = pytest.mark.long
 
@@ -33,8 +34,9 @@ def in_sources() -> set[tuple[str, ...]]:
 
 
 @pytest.fixture(scope="module")
-def modules() -> dict[str, ast.Module]:
-    return {str(path.relative_to(PACKAGE)): ast.parse(path.read_bytes()) for path in PACKAGE.rglob("*.py")}
+def modules() -> dict[str, list[ast.AST]]:
+    """The nodes of each module, from the parse that the tests of the layers share."""
+    return {str(path.relative_to(PACKAGE)): all_nodes(path) for path in PACKAGE.rglob("*.py")}
 
 
 def pairs(catalogue: Catalog) -> Iterator[tuple[str, str]]:
@@ -46,8 +48,8 @@ def placeholders(template: str) -> set[Placeholder]:
     return {part for part in parse(template) if isinstance(part, Placeholder)}
 
 
-def calls(node: ast.AST, *names: str) -> list[ast.Call]:
-    return [each for each in ast.walk(node) if isinstance(each, ast.Call) and getattr(each.func, "id", "") in names]
+def calls(nodes: Iterable[ast.AST], *names: str) -> list[ast.Call]:
+    return [each for each in nodes if isinstance(each, ast.Call) and getattr(each.func, "id", "") in names]
 
 
 def test_nothing_is_missing_or_obsolete(catalogue: Catalog, in_sources: set[tuple[str, ...]]) -> None:
@@ -75,7 +77,7 @@ def test_a_translation_has_the_fields_and_commands_of_its_template(catalogue: Ca
 
 
 def test_every_gettext_call_has_a_literal_template_that_babel_finds(
-    modules: dict[str, ast.Module], in_sources: set[tuple[str, ...]]
+    modules: dict[str, list[ast.AST]], in_sources: set[tuple[str, ...]]
 ) -> None:
     """An f-string or a variable would never be found in the catalogue."""
     known = {text for ids in in_sources for text in ids}
@@ -95,7 +97,7 @@ def _passes_a_template_on(module: str, call: ast.Call) -> bool:
     return module in ("language/message.py", "diagnosis/finding.py")
 
 
-def test_every_message_is_given_its_fields(modules: dict[str, ast.Module]) -> None:
+def test_every_message_is_given_its_fields(modules: dict[str, list[ast.AST]]) -> None:
     """A missing field raises KeyError, perhaps only on a rare error path."""
     wrong = [
         f"{name}:{call.lineno}"
@@ -108,7 +110,7 @@ def test_every_message_is_given_its_fields(modules: dict[str, ast.Module]) -> No
     assert not wrong
 
 
-def test_errors_findings_and_layouts_have_no_unmarked_sentence(modules: dict[str, ast.Module]) -> None:
+def test_errors_findings_and_layouts_have_no_unmarked_sentence(modules: dict[str, list[ast.AST]]) -> None:
     takers = [name for name, value in vars(errors).items() if isinstance(value, type)]
     unmarked = [
         f"{name}:{call.lineno}"
@@ -129,14 +131,15 @@ def _is_sentence(literal: ast.Constant | ast.JoinedStr) -> bool:
     return bool(english_in(text)) and not text.startswith(("fleetrecover ", "apt ", "apt-get "))
 
 
-def test_no_variable_shadows_the_gettext_function(modules: dict[str, ast.Module]) -> None:
+def test_no_variable_shadows_the_gettext_function(modules: dict[str, list[ast.AST]]) -> None:
     """A function that calls `_` names its unused variables `__`."""
     hidden = [
         f"{name}:{function.lineno}"
         for name, module in modules.items()
-        for function in ast.walk(module)
+        if any(map(_binds_mark, module))
+        for function in module
         if isinstance(function, ast.FunctionDef | ast.Lambda)
-        and calls(function, "_")
+        and calls(ast.walk(function), "_")
         and any(map(_binds_mark, ast.walk(function)))
     ]
     assert not hidden

@@ -21,7 +21,7 @@ def english_in(text: str) -> list[str]:
     return [line for line in COMMAND.sub("", text).splitlines() if ENGLISH.search(line)]
 
 
-@pytest.mark.sampled(first=0, every=5)
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize("name", ["lost", "all-down", "recovered", "healthy-but-ill", "drawn-654", "drawn-59"])
 def test_a_scene_has_the_same_result_and_no_english(name: str) -> None:
     """English appears where an f-string or `str.join` has combined messages: use `formatted` or `joined` there."""

@@ -31,7 +31,7 @@ def kinds(plan: RestorePlan, node: str) -> list[type[s.Step]]:
     return [type(step) for step in plan.steps if step.node == node]
 
 
-@pytest.mark.sampled(first=2, every=5)
+@pytest.mark.sampled(first=2)
 @pytest.mark.parametrize("kind", UNIT_KINDS)
 @pytest.mark.parametrize(("nodes", "wiped", "without"), CASES)
 def test_a_restore_interrupted_after_any_effect_is_resumed_or_undone_with_its_units(

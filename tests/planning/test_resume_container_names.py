@@ -31,7 +31,7 @@ def renamed(kind: str, nodes: int, wiped: int, version: str) -> FakeFleet:
     return fleet
 
 
-@pytest.mark.sampled(first=3, every=5)
+@pytest.mark.sampled(first=3)
 @pytest.mark.parametrize("version", [pytest.param("3.3.25", marks=pytest.mark.slow), "3.4.23"])
 @pytest.mark.parametrize(
     ("nodes", "wiped"), [(1, 0), (2, 1), (3, 1), (3, 2), pytest.param(5, 3, marks=pytest.mark.long)]

@@ -346,7 +346,7 @@ def run(seed):
     return met
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_every_plan_keeps_the_rules_and_every_rule_is_needed():
     met = Counter()
     for seed in SEEDS:
@@ -384,7 +384,7 @@ def test_what_went_just_before_its_namespace_is_named_and_the_printed_command_br
     assert followed >= len(SEEDS) / 2
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_after_overwrites_and_recreations_every_difference_is_named_and_no_object_loses_its_owner():
     met = Counter()
     for seed in SEEDS:

@@ -24,7 +24,7 @@ from tests.planning.builders import after_each_step, after_each_undo_effect, ass
 CASES = [(2, 1, 0), (3, 2, 0), (3, 1, 1), (4, 2, 1), (5, 3, 0)]
 
 
-@pytest.mark.sampled(first=0)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("nodes", "wiped", "dead", "wal"),
     [

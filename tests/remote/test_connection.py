@@ -64,7 +64,9 @@ PARAMIKO_ONLY = {
 }
 
 
-@pytest.fixture(params=["paramiko", pytest.param("begun", marks=pytest.mark.slow), "openssh"], autouse=True)
+@pytest.fixture(
+    params=["paramiko", *(pytest.param(each, marks=pytest.mark.slow) for each in ("begun", "openssh"))], autouse=True
+)
 def kind(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
     """Each test is for both ways of carrying commands: they are the same to whoever uses them.
 
@@ -166,6 +168,7 @@ def test_large_binary_output_arrives_intact(sshd: Sshd, tmp_path: Path) -> None:
     assert after.text == "hello\n"
 
 
+@pytest.mark.slow
 @lab
 def test_a_script_larger_than_the_ssh_window_runs(sshd: Sshd) -> None:
     """More than the server's window holds: sending and receiving go on together."""
@@ -854,6 +857,7 @@ def test_a_silent_host_behind_a_gateway_is_unreachable(make_sshd: Callable[..., 
 # --- manners
 
 
+@pytest.mark.slow
 @lab
 def test_our_standard_input_is_not_read(sshd: Sshd) -> None:
     fleet = sshd.fleet()

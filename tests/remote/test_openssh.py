@@ -365,6 +365,7 @@ def test_paramiko_connects_to_old_servers_with_ed25519_keys(
         assert carrier.batch(fleet.hosts[0], [HELLO])[0].text == "hello\n"
 
 
+@pytest.mark.slow
 @lab
 @needs_client
 def test_both_clients_connect_to_openssh_7_4(make_sshd: Callable[..., Sshd], tmp_path: Path) -> None:

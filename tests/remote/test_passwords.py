@@ -53,7 +53,9 @@ class Operator:
         return self.answers.pop(0) if self.answers else ""
 
 
-@pytest.fixture(params=[SshTransport, OpenSshTransport], ids=["paramiko", "openssh"])
+@pytest.fixture(
+    params=[SshTransport, pytest.param(OpenSshTransport, marks=pytest.mark.slow)], ids=["paramiko", "openssh"]
+)
 def connect(request, tmp_path, monkeypatch):
     """`connect(servers, operator)`: the hosts and a transport of a workstation without keys or an agent."""
     monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)

@@ -200,7 +200,7 @@ def test_a_script_larger_than_the_pipe_buffer_runs(shell: Shell) -> None:
     assert run(shell, f": {'x' * 300_000}\necho done")[1] == [b"done\n"]
 
 
-@pytest.mark.sampled(first=0, every=5)
+@pytest.mark.sampled(first=0)
 @pytest.mark.parametrize(
     "script",
     [
@@ -218,7 +218,7 @@ def test_a_timeout_kills_the_process_group(shell: Shell, script: str) -> None:
     assert left("sleep 4711", shell) == []
 
 
-@pytest.mark.sampled(first=0, every=6)
+@pytest.mark.sampled(first=0)
 def test_a_command_that_ignores_sigterm_is_killed(shell: Shell) -> None:
     codes, _, _ = run(shell, Command("stubborn", 'trap "" TERM; sleep 4712; sleep 4712', timeout=1))
     assert codes == [TIMED_OUT]
@@ -391,7 +391,7 @@ def test_quick_commands_share_a_timer_that_exits_with_the_shell(shell: Shell) ->
     assert left("sleep 4700", shell) == []
 
 
-@pytest.mark.sampled(first=0, every=6)
+@pytest.mark.sampled(first=0)
 def test_an_earlier_commands_timer_does_not_kill_the_current_one(shell: Shell) -> None:
     """It was wound for a command before: the one that runs has its own time, and its own exit code."""
     kept = Kept(shell)
@@ -416,7 +416,7 @@ def test_a_shell_whose_reader_has_gone_leaves_nothing_behind(shell: Shell) -> No
     assert left("sleep 4719", shell) == left("sleep 4720", shell) == []
 
 
-@pytest.mark.sampled(first=0, every=6)
+@pytest.mark.sampled(first=0)
 def test_an_idle_shell_exits_by_itself(shell: Shell) -> None:
     """Whoever was cut off for good cannot say so: its shell would wait for hours, as root."""
     idle = f"sleep {limits.IDLE_SHELL}"

@@ -251,7 +251,7 @@ def entry(directory: Path, case: Case, client: str) -> dict[str, Any]:
     return found
 
 
-@pytest.mark.sampled(first=11, every=5)
+@pytest.mark.sampled(first=11)
 @pytest.mark.skipif(not find_client(), reason="needs the ssh client")
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)
 def test_each_ssh_config_case_resolves_as_in_openssh(tmp_path: Path, case: Case) -> None:

@@ -162,5 +162,6 @@ def run(count: int, directory: Path) -> None:
     assert found_by["read"] > found_by["refused"], "the reading without a client must not live by refusing"
 
 
+@pytest.mark.slow
 def test_hosts_agrees_with_ssh_on_generated_configs(tmp_path: Path) -> None:
     run(CONFIGS, tmp_path)

@@ -83,7 +83,7 @@ def test_transferred_bytes_are_counted_per_thread() -> None:
     assert [wait.node for wait in waits.picture().open] == ["etcd2"]
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_nothing_is_ever_wider_or_higher_than_the_terminal_and_no_word_is_cut() -> None:
     dice = random.Random(7)
     for _ in range(2000):

@@ -18,7 +18,7 @@ def played(histories: int, rules: Rules | None = None, *, until_wrong: bool = Fa
     return tally
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_simulated_reseeds_lose_no_guaranteed_or_later_write() -> None:
     seen = played(800)
     assert seen.failures == []

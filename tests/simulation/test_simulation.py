@@ -34,10 +34,9 @@ IN_A_THOUSAND = {
 """How often each outcome must occur, so that the histories exercise the whole proof."""
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("thousands", [1, pytest.param(3, marks=pytest.mark.slow)])
-def test_a_provably_complete_choice_loses_no_acknowledged_write(thousands: int) -> None:
-    counted = Count()
+@pytest.mark.slow
+def test_a_provably_complete_choice_loses_no_acknowledged_write() -> None:
+    counted, thousands = Count(), 3
     for number in range(1000 * thousands):
         history(f"check-{number}", counted)
     assert counted.failures == []

@@ -110,6 +110,7 @@ def test_an_upload_that_reads_back_wrong_is_deleted(server, tmp_path):
     assert BucketStore(server.settings).files() == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [PART // 4, 2 * PART])
 def test_a_cut_upload_leaves_no_object(server, tmp_path, size):
     path = random_file(tmp_path, size)
@@ -118,6 +119,7 @@ def test_a_cut_upload_leaves_no_object(server, tmp_path, size):
     assert BucketStore(server.settings, downloads=0).files() == []
 
 
+@pytest.mark.slow
 def test_a_cut_download_is_resumed_and_leaves_no_file_if_it_keeps_failing(server, tmp_path):
     path, target = random_file(server.folder, PART), tmp_path / "fetched"
     [file] = BucketStore(server.settings, downloads=0).files()
@@ -207,12 +209,14 @@ def test_prune_removes_nothing_if_the_latest_upload_is_damaged(server, tmp_path)
         superfluous_in_bucket(BucketStore(server.settings), "prod", 1, 0, datetime.now(UTC), revision=10**6)
 
 
+@pytest.mark.slow
 def test_prune_tells_clusters_of_one_name_apart_and_keeps_uploads_without_an_id(server, tmp_path):
     urls = [upload(server, tmp_path, day, cluster_id=of) for day, of in enumerate((None, 8, 7, 8, 7), start=1)]
     pruning = superfluous_in_bucket(BucketStore(server.settings), "prod", 1, 0, datetime.now(UTC), 10**6, 7)
     assert [row.first.path for row in pruning.rows] == [urls[2]]
 
 
+@pytest.mark.slow
 def test_another_clusters_uploads_are_not_advised_and_do_not_hide_this_clusters(server, tmp_path):
     """The test snapshots have one member, at http://1:2380."""
     here = survey(node(1))
@@ -228,6 +232,7 @@ def test_another_clusters_uploads_are_not_advised_and_do_not_hide_this_clusters(
     assert list_snapshots(fleet, LocalTransport(), survey=at_1, newest=2).newest.first.path == ours
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [1000, 2 * PART])
 def test_every_upload_has_the_checksum_that_object_lock_requires(server, tmp_path, size):
     path, store, sent = random_file(tmp_path, size), BucketStore(server.settings), []

@@ -57,7 +57,7 @@ def test_keep_counts_points_in_time_not_files_of_the_schedule(offsets: tuple[int
         assert mine == sorted(row.time for row in made.rows if name in row.places)[-keep:]
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_random_fleets_keep_the_newest_of_each_node() -> None:
     rng = random.Random(f"{SEED} prune")
     for _ in range(300):

@@ -205,7 +205,7 @@ def listed(shell: list[str], data: Path, wal: str = "", *, root: bool = False) -
     return probes.parse_listing(str(data), said)
 
 
-@pytest.mark.sampled(first=2, every=5)
+@pytest.mark.sampled(first=2)
 @pytest.mark.parametrize("shell", EACH_SHELL)
 @pytest.mark.parametrize(
     "shut", ["etcd", "etcd/member", "etcd/member/wal", "etcd/member/snap", "etcd/member/wal/0.wal", "."]

@@ -36,7 +36,7 @@ def fine(node: NodeFacts) -> bool:
     return node.accessible and node.hostname == node.name and len(node.containers) == 1 and node.data is not None
 
 
-@pytest.mark.sampled(first=12, every=5)
+@pytest.mark.sampled(first=12)
 @pytest.mark.parametrize("seed", range(60))
 def test_a_node_with_malformed_responses_still_has_a_survey_row(seed: int) -> None:
     found = take_survey(
@@ -48,7 +48,7 @@ def test_a_node_with_malformed_responses_still_has_a_survey_row(seed: int) -> No
     assert found.nodes[1].reachable, "it answers: it can never be declared dead for what it says"
 
 
-@pytest.mark.sampled(first=7, every=5)
+@pytest.mark.sampled(first=7)
 @pytest.mark.parametrize("seed", range(40))
 def test_snapshot_list_status_and_verify_tolerate_a_malformed_node(seed: int) -> None:
     listed = list_snapshots(FLEET, fleet_with(odd(f"list {seed}")))

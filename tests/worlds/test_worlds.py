@@ -114,6 +114,7 @@ def test_parsed_wals_match_the_simulated_disks() -> None:
 # --- a judge that cannot fail is no judge -----------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_the_oracle_for_failing_hosts_catches_a_run_without_its_guards(
     product: None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
