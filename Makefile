@@ -4,13 +4,14 @@ BIN := $(VENV)/bin
 READY := $(VENV)/.ready
 # two workers recover clusters, and two run the other tests while those wait (tests/conftest.py)
 JOBS ?= 4
+COMMA := ,
 # whether this machine allows a lab: asked before any package is installed
 PROBE := $(BIN)/python -m fleetrecover.lab.install --probe
 
 # hundreds of processes are started by the tests: none compiles the sources anew, whatever the machine's default is
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: help drill test combinations test-all check lint types types-macos unit lab-tools test-tools browser shellcheck e2e nightly generated fault-matrix soak mutants wheel pyz deb docs clean
+.PHONY: help drill test combinations test-all durations check lint types types-macos unit lab-tools test-tools slow-tools browser shellcheck e2e nightly generated fault-matrix soak mutants wheel pyz deb docs clean
 
 help:  ## this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 18
@@ -36,9 +37,12 @@ shellcheck:  ## install the linter of the scripts that run on nodes
 test-tools: $(READY)
 	@if $(PROBE); then $(MAKE) --no-print-directory lab-tools browser shellcheck; else [ "$(REQUIRE_LAB)" != 1 ]; fi
 
-test: test-tools  ## check, the longer unit tests and the main scenarios on real hosts; REQUIRE_LAB=1 fails without a lab
+slow-tools: test-tools
+	@if $(PROBE) 2>/dev/null; then $(BIN)/python -m tests.machine; fi
+
+test: test-tools  ## check, the longer unit tests and each command on real hosts; REQUIRE_LAB=1 fails without a lab
 	@# collecting once saves every worker from compiling the tests; errors show below
-	@$(BIN)/pytest --collect-only >/dev/null 2>&1 & $(MAKE) --no-print-directory -j2 lint types types-macos; code=$$?; wait; exit $$code
+	@$(BIN)/pytest --collect-only >/dev/null 2>&1 & $(MAKE) --no-print-directory -j2 lint types; code=$$?; wait; exit $$code
 	@$(BIN)/pytest -m "not slow" -n $(JOBS) --dist worksteal --no-loadscope-reorder --durations=15
 
 combinations: test-tools  ## one life of a cluster in every pair of settings, judged by a witness
@@ -65,11 +69,12 @@ e2e: lab-tools  ## only the tests on the lab
 
 test-all: export FLEETRECOVER_SEED ?= 1
 test-all: export PYTEST_ADDOPTS += --hypothesis-seed=$(FLEETRECOVER_SEED)
-test-all: test  ## every test, on fixed seeds
-	@command -v debootstrap >/dev/null || ! $(PROBE) 2>/dev/null \
-	  || DEBIAN_FRONTEND=noninteractive apt-get install -qq --yes debootstrap debian-archive-keyring >/dev/null
-	@command -v strace >/dev/null || ! $(PROBE) 2>/dev/null || DEBIAN_FRONTEND=noninteractive apt-get install -qq --yes strace >/dev/null
-	@$(BIN)/pytest -m slow -n $(JOBS) --dist worksteal --no-loadscope-reorder --durations=15
+test-all: slow-tools types-macos $(if $(SLICE),,test)  ## every test, on fixed seeds; SLICE=1..12 runs only that part of the slow tier
+	@$(BIN)/pytest -m slow $(SLICE:%=--slice=%) $(addprefix --row=,$(subst $(COMMA), ,$(ROWS))) \
+	  -n $(JOBS) --dist worksteal --no-loadscope-reorder --durations=15 --junitxml=out/durations/$(or $(SLICE),all).xml
+
+durations: $(READY)  ## store the times of the last runs of test-all; ARGS=--balance also evens out the slices
+	@$(BIN)/python -m tests.slices --record $$(ls -tr out/durations/*.xml) $(ARGS)
 
 generated: FLEETRECOVER_SEED ?= 1
 generated: $(READY)  ## 100,000 outages, 100,000 Raft histories, and larger samples of the other generators: hours

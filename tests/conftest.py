@@ -18,7 +18,7 @@ from fleetrecover.lab import gobuild
 from fleetrecover.language import speak
 from fleetrecover.util import _secrets
 
-pytest_plugins = ["tests.machine"]
+pytest_plugins = ["tests.machine", "tests.slices"]
 
 settings.register_profile("no-clock", deadline=None)
 settings.load_profile("no-clock")

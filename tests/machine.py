@@ -1,12 +1,14 @@
 """What the tests take from this machine: a lab and real etcd where it has them, and nothing from the user's home.
 
 A test that cannot run here is skipped, and the last lines say how many and why. With REQUIRE_LAB=1 it fails instead.
+`python -m tests.machine` installs the packages that only slow tests need.
 """
 
 from __future__ import annotations
 
 import functools
 import os
+import subprocess
 from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
@@ -16,6 +18,7 @@ import pytest
 
 from fleetrecover.errors import InputError
 from fleetrecover.lab import packages, system
+from fleetrecover.lab.install import services_stay_down
 from fleetrecover.remote.config import parser, tokens
 
 UNAVAILABLE = "not on this machine: "
@@ -27,6 +30,17 @@ PERSONAL = (
     "FLEETRECOVER_INVENTORY",
     "FLEETRECOVER_STATE",
 )
+SLOW_TIER_PACKAGES = {
+    "/usr/sbin/cron": "cron",
+    "/sbin/mkfs.btrfs": "btrfs-progs",
+    "/usr/sbin/debootstrap": "debootstrap",
+    "/usr/share/keyrings/debian-archive-keyring.gpg": "debian-archive-keyring",
+    "/usr/bin/strace": "strace",
+    "/usr/share/i18n/locales/zh_CN": "locales",
+    "/lib/systemd/systemd": "systemd",
+    "/usr/sbin/iptables": "iptables",
+}
+"""A file without which slow tests are skipped or fail, and its package. The tests install shells and PostgreSQL themselves."""
 
 
 def unavailable(reason: str) -> NoReturn:
@@ -96,3 +110,23 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     for reason, count in reasons.items():
         if reason:
             terminalreporter.line(f"{count} tests skipped: {reason}", yellow=True)
+
+
+def install_slow_tier_packages() -> None:
+    """Install those that are missing. No service is started, and cron does not start at the next boot either."""
+    missing = [package for file, package in SLOW_TIER_PACKAGES.items() if not Path(file).exists()]
+    if not missing:
+        return
+    print(f"installing {', '.join(missing)}", flush=True)
+    apt = ["apt-get", "-qq", "--yes", "-o", "DPkg::Lock::Timeout=300"]
+    environment = os.environ | {"DEBIAN_FRONTEND": "noninteractive"}
+    subprocess.run([*apt, "update"], check=True)
+    with services_stay_down():
+        install = [*apt, "install", "--no-install-recommends", *missing]
+        subprocess.run(install, env=environment, stdout=subprocess.DEVNULL, check=True)
+    if "cron" in missing:
+        subprocess.run(["systemctl", "--quiet", "disable", "cron"], check=True)
+
+
+if __name__ == "__main__":
+    install_slow_tier_packages()
