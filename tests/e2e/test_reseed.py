@@ -75,7 +75,8 @@ def test_a_quorum_serves_before_the_others_have_their_data(fleet: Fleet) -> None
     done = tool.recover(lab.name, "--plan", str(saved)).document
     assert (done["outcome"], done["method"], done["hash_equal"]) == ("recovered", "reseed", True)
     steps = [step["step"] for step in done["steps"]]
-    assert steps[steps.index("AwaitQuorum") + 1 : -3] == ["SeedData", "AdoptSeed", "StartOriginal"]
+    assert steps[steps.index("AwaitQuorum") + 1 : -6] == ["SeedData", "AdoptSeed", "StartOriginal"]
+    assert sorted(steps[-6:]) == ["FinishRun"] * 3 + ["StartNeighbours"] * 3
     assert done["seconds_to_writable"] < done["seconds_to_whole"]
     assert_whole(lab, tool, acknowledged)
     assert (original_containers(lab), ids_of(tool)) == (before, ids)
