@@ -1,20 +1,26 @@
-"""Deletions that have only begun: what they wait for, and the volumes to retain before they may finish."""
+"""Deletions that have only begun: what they wait for, and the volumes to retain before they may finish.
+
+A terminating object still works, so doing nothing is safe. A step that lets one go is printed only if the history can bring
+it back, and only after its cost.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from fleetrecover.cluster import objects
 from fleetrecover.cluster.losses import REGISTRY
 from fleetrecover.cluster.objects import CLAIMS, NAMESPACES, PODS, VOLUMES, ObjectName, name_of
-from fleetrecover.cluster.removals import HOLDERS, still_terminating
+from fleetrecover.cluster.removals import HOLDERS, first_marked, still_terminating
 from fleetrecover.commands.shell import join
 from fleetrecover.etcd.history import KeyHistory
 from fleetrecover.language import _
 
 _BUILT_IN = ("kubernetes.io/pvc-protection", "kubernetes.io/pv-protection", "foregroundDeletion", "orphan")
 """Finalizers that Kubernetes removes by itself."""
+_KeysUnder = Callable[[bytes], Iterable[bytes]]
+_Values = Callable[[Iterable[bytes]], Mapping[bytes, bytes]]
 
 
 def kubectl(verb: str, name: ObjectName, *more: str) -> str:
@@ -28,44 +34,55 @@ def retain_command(volumes: Iterable[str]) -> str:
     return join(("kubectl", "patch", "pv", *volumes, "-p", '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'))
 
 
-def retain_advice(
-    key: bytes,
-    keys_under: Callable[[bytes], Iterable[bytes]],
-    values: Callable[[Iterable[bytes]], Mapping[bytes, bytes]],
-) -> str:
+def retain_advice(key: bytes, keys_under: _KeysUnder, values: _Values) -> str:
     """Return what to do before an object's deletion finishes; empty if that destroys no volume."""
-    name = name_of(key)
-    if name is None:
+    if name_of(key) is None:
         return ""
-    if key.startswith(VOLUMES):
-        claims = []
-    elif key.startswith(CLAIMS):
-        claims = list(values([key]).values())
-    elif key.startswith(NAMESPACES):
-        claims = list(values(keys_under(CLAIMS + f"{name.name}/".encode())).values())
-    else:  # it may own claims, or be the pod that keeps one from going
-        nearby = values(keys_under(CLAIMS + f"{name.namespace}/".lstrip("/").encode())).values()
-        claims = [each for each in nearby if objects.metadata_or_empty(each).owners or objects.is_terminating(each)]
-    keys = [VOLUMES + volume.encode() for volume in map(objects.volume_of, claims) if volume]
-    volumes = values([key] if key.startswith(VOLUMES) else keys)
-    if any(objects.metadata(each) is None for each in (*claims, *volumes.values())):  # they are encrypted
+    volumes = volumes_at_stake(key, keys_under, values)
+    if volumes is None:
         return _("First give its volumes the reclaim policy Retain, or their data may be destroyed.")
-    doomed = [
-        at.removeprefix(VOLUMES).decode(errors="replace") for at in volumes if objects.loses_its_data(volumes[at])
-    ]
-    if not doomed:
+    if not volumes:
         return ""
-    return _("First keep the data, which the deletion would destroy: `{retain}`", retain=retain_command(sorted(doomed)))
+    return _("First keep the data, which the deletion could destroy: `{retain}`", retain=retain_command(volumes))
+
+
+def volumes_at_stake(key: bytes, keys_under: _KeysUnder, values: _Values) -> list[str] | None:
+    """Return the names of the volumes that an object's deletion could erase; None if encryption hides them.
+
+    For a claim, those are the volumes of its whole namespace. It goes only after its pods, and a StatefulSet or an operator
+    that is scaled down can delete the claims of all its replicas.
+    """
+    claims: list[bytes] = []
+    keys = [key]
+    if not key.startswith(VOLUMES):
+        namespace = f"{objects.namespace_of(key)}/".lstrip("/")
+        claims = list(values(keys_under(CLAIMS + namespace.encode())).values())
+        if not key.startswith((CLAIMS, NAMESPACES)):  # it may own claims, or be the pod that keeps one from going
+            claims = [each for each in claims if objects.metadata_or_empty(each).owners or objects.is_terminating(each)]
+        keys = [VOLUMES + volume.encode() for volume in map(objects.volume_of, claims) if volume]
+    volumes = values(keys)
+    if any(objects.metadata(each) is None for each in (*claims, *volumes.values())):
+        return None
+    return volume_names(at for at in volumes if objects.loses_its_data(volumes[at]))
+
+
+def volume_names(keys: Iterable[bytes]) -> list[str]:
+    """Return the sorted names of the volumes at these keys."""
+    return sorted(key.removeprefix(VOLUMES).decode(errors="replace") for key in keys)
 
 
 @dataclass(frozen=True)
 class Terminating:
-    """An object whose deletion began after revision `before`. `steps` let it finish without a loss, in their order."""
+    """An object whose deletion began after revision `before`. `steps` let it finish without a loss, in their order.
+
+    If there is a `caution`, its end would lose an object for good, and the steps only keep the volumes.
+    """
 
     key: bytes
     before: int
     waits_for: tuple[str, ...]
     steps: tuple[str, ...]
+    caution: str = field(default="", kw_only=True)
 
 
 def terminating(history: KeyHistory) -> list[Terminating]:
@@ -83,11 +100,33 @@ def terminating(history: KeyHistory) -> list[Terminating]:
                 contents[container].append(write.key)
     found = []
     for removal in unfinished:
-        waits_for, steps = _blockers(history, removal.key, contents[removal.key])
-        if retain := retain_advice(removal.key, history.keys_ever, values):
-            steps.insert(0, retain)
-        found.append(Terminating(removal.key, removal.began - 1, tuple(waits_for), tuple(steps)))
+        waits_for, releases = _blockers(history, removal.key, contents[removal.key])
+        steps = [retain_advice(removal.key, history.keys_ever, values)]
+        caution = ""
+        releasable = [key for key in releases if _can_come_back(history, key)]
+        if not _can_come_back(history, removal.key):
+            caution = _too_old(removal.key)
+        elif releasable:
+            steps.append(releases[releasable[0]])
+        elif releases:
+            caution = _too_old(next(iter(releases)))
+        before = removal.began - 1
+        found.append(Terminating(removal.key, before, tuple(waits_for), tuple(filter(None, steps)), caution=caution))
     return found
+
+
+def _can_come_back(history: KeyHistory, key: bytes) -> bool:
+    """Return whether the history reaches a moment before the deletion of a terminating object began."""
+    latest = history.get(key)
+    return latest is not None and first_marked(history, latest) > history.first
+
+
+def _too_old(key: bytes) -> str:
+    return _(
+        "The deletion of {name} began before this history, so `undelete` could not bring it back from here. A "
+        "terminating object still works.",
+        name=name_of(key),
+    )
 
 
 def _needs_attention(history: KeyHistory, key: bytes) -> bool:
@@ -104,19 +143,19 @@ def _remove_finalizers(name: ObjectName) -> str:
     return kubectl("patch", name, "--type=merge", "-p", '{"metadata":{"finalizers":null}}')
 
 
-def _blockers(history: KeyHistory, key: bytes, contents: list[bytes]) -> tuple[list[str], list[str]]:
-    """Return what a deletion waits for, and the steps that end the wait."""
+def _blockers(history: KeyHistory, key: bytes, contents: list[bytes]) -> tuple[list[str], dict[bytes, str]]:
+    """Return what a deletion waits for, and the step that lets each of the held objects go, by its key."""
     if pods := _pods_using(history, key):
-        return pods, [_("Stop these pods, by scaling their workload to 0.")]
+        return pods, {}
     if (claim := _live_claim(history, key)) and (volume := name_of(key)):
         # Nothing takes a deletion back, and this one never ends by itself.
         step = _(
             "Let the volume's object go. Its claim is Lost until `undelete` brings it back: `{patch}`",
             patch=_remove_finalizers(volume),
         )
-        return [str(claim)], [step]
+        return [str(claim)], {key: step}
     waits_for: list[str] = []
-    steps: list[str] = []
+    releases: dict[bytes, str] = {}
     # Kubernetes may delete a namespace's pods first. The other objects then hold nothing up yet.
     going = [each for each in contents if objects.is_terminating(history.value_at(each))]
     for each in going or contents or [key]:
@@ -128,14 +167,14 @@ def _blockers(history: KeyHistory, key: bytes, contents: list[bytes]) -> tuple[l
             continue
         waits_for.insert(0, _("finalizer {finalizers} of {name}", finalizers=", ".join(meta.finalizers), name=name))
         # Without its finalizers, a claim or volume would go while it is mounted.
-        if not steps and meta.terminating and set(meta.finalizers).isdisjoint(_BUILT_IN):
-            step = _(
-                "If a finalizer's controller runs, stop it so that it cleans nothing up. Then remove the finalizer: "
-                "`{patch}`",
+        if meta.terminating and set(meta.finalizers).isdisjoint(_BUILT_IN):
+            releases[each] = _(
+                "This step deletes {name} with all that it owns, and their pods are down until you bring it back. If a "
+                "finalizer's controller runs, stop it so that it cleans nothing up. Then remove the finalizer: `{patch}`",
+                name=name,
                 patch=_remove_finalizers(name),
             )
-            steps.append(step)
-    return waits_for or ["kube-controller-manager"], steps
+    return waits_for or ["kube-controller-manager"], releases
 
 
 def _live_claim(history: KeyHistory, key: bytes) -> ObjectName | None:

@@ -13,10 +13,10 @@ from fleetrecover.cluster._erased import was_erased
 from fleetrecover.cluster._kept import keep_live
 from fleetrecover.cluster.dependencies import surviving_volume
 from fleetrecover.cluster.losses import REGISTRY
-from fleetrecover.cluster.objects import CLAIMS, CONFIG_MAPS, DEFINITIONS, SECRETS, VOLUMES, ObjectName, name_of
+from fleetrecover.cluster.objects import CLAIMS, CONFIG_MAPS, DEFINITIONS, PODS, SECRETS, VOLUMES, ObjectName, name_of
 from fleetrecover.commands.history import batches
 from fleetrecover.diagnosis.suggestions import Rerun
-from fleetrecover.diagnosis.terminating import kubectl, retain_command
+from fleetrecover.diagnosis.terminating import kubectl, retain_command, volumes_at_stake
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.language import _, joined
 from fleetrecover.planning.undelete_rules import RunningCluster
@@ -193,7 +193,7 @@ class Protections:
         """
         key, name = write.key, name_of(write.key)
         then, now = self.history.value(write), self.cluster.values([key]).get(key, b"")
-        if name is None:
+        if name is None or key.startswith(PODS):  # a running pod's state would be lost, and no history has that
             return ()
         source = ("--from", self.snapshot) if self.snapshot else ()
         words = ("undelete", "--object", str(name), "--at", str(moment), *source)
@@ -210,7 +210,7 @@ class Protections:
         included = (word for each in rehearsal.include for word in ("--include", str(name_of(each))))
         undelete = Rerun((*words, *included))
         if key.startswith(CLAIMS):
-            return _steps_to_swap_claim(name, then, now, undelete, after)
+            return _steps_to_swap_claim(key, name, then, now, undelete, after)
         back = _("Bring the earlier version back: `{undelete}`", undelete=undelete)
         if key.startswith(VOLUMES):
             keep = _("Keep the new volume: `{retain}`", retain=retain_command((name.name,)))
@@ -258,16 +258,17 @@ def _deletion_step(name: ObjectName, now: bytes) -> str:
 
 
 def _steps_to_swap_claim(
-    name: ObjectName, then: bytes, now: bytes, undelete: Rerun, after: RunningCluster
+    key: bytes, name: ObjectName, then: bytes, now: bytes, undelete: Rerun, after: RunningCluster
 ) -> tuple[str, ...]:
-    """Return how to get a claim back on its old volume, and keep the new volume too."""
+    """Return how to get a claim back on its old volume, and keep every volume that stopping its pods could erase."""
     old, new = objects.volume_of(then), objects.volume_of(now)
+    others = volumes_at_stake(key, after.keys_under, after.values)
+    if others is None:
+        return (_BY_HAND,)
+    own = (old, new) if after.existing([VOLUMES + old.encode()]) else (new,)
     steps = []
-    if after.existing([VOLUMES + old.encode()]):
-        both = dict.fromkeys(filter(None, (old, new)))
-        steps.append(_("Keep the volumes: `{retain}`", retain=retain_command(both)))
-    elif new:
-        steps.append(_("Keep the new volume: `{retain}`", retain=retain_command((new,))))
+    if volumes := dict.fromkeys(filter(None, (*own, *others))):
+        steps.append(_("Keep the volumes: `{retain}`", retain=retain_command(volumes)))
     delete = _(
         "Its pods are down until the next step ends, and their latest data stays on the new volume. Stop them and whatever "
         "made the claim again, then `{delete}`",

@@ -25,10 +25,10 @@ from fleetrecover.cluster.objects import (
 from fleetrecover.cluster.removals import has_expired
 from fleetrecover.commands.history import batches
 from fleetrecover.diagnosis.suggestions import Rerun
-from fleetrecover.diagnosis.terminating import retain_advice
+from fleetrecover.diagnosis.terminating import retain_advice, retain_command, volume_names
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
-from fleetrecover.language import _, joined
+from fleetrecover.language import _, joined, ngettext
 from fleetrecover.planning._cautions import definition_cautions
 from fleetrecover.planning._conflicts import Conflict as Conflict, conflict_of, fingerprint as fingerprint
 from fleetrecover.planning._helm_records import split_releases
@@ -41,6 +41,7 @@ from fleetrecover.planning.undelete_rules import (
     grants,
     harmful,
     unreadable_resources,
+    volumes_awaiting_erasure,
     volumes_to_retain,
 )
 
@@ -204,7 +205,10 @@ def refuse_terminating(cluster: RunningCluster, keys: Iterable[bytes]) -> None:
             continue
         # Once the deletion has finished, a volume with the policy Delete is destroyed.
         retain = retain_advice(key, cluster.keys_under, cluster.values)
-        then = _("`fleetrecover history` shows what holds the deletion up. After its end, run the same command again")
+        then = _(
+            "`fleetrecover history` shows what holds the deletion up, and whether the object can come back. If it can, run "
+            "the same command again once it is gone"
+        )
         raise Refused(
             _("{name} is still terminating; nothing was changed", name=name_of(key)),
             hint=joined("\n", filter(None, (retain, then))),
@@ -236,6 +240,7 @@ def plan_undelete(
     protections = Protections(history, cluster, snapshot)
     request = _Request(history, missing_key, protections, parts, include, replace, without_dependencies)
     planner, lacking, missing = request.decide(cluster)
+    planner.refuse_erasure()
     if not without_dependencies and (lacking or missing):
         command = command or Rerun(("undelete", *wanted.options, "--at", str(revision)))
         impossible = {each.needed.key: planner.left_out.get(each.needed.key, _ORPHANED) for each in missing}
@@ -558,6 +563,24 @@ class _Planner:
 
     def awaits_owner(self, dependency: Dependency) -> bool:
         return dependency.is_owner and dependency.needed.key not in self.orphans
+
+    def refuse_erasure(self) -> None:
+        """Raise Refused if the writes could have a volume erased. Leaving its claim out would not save it."""
+        coming = self.versions(self.coming)
+        keys = volumes_awaiting_erasure(self.history, self.wanted.values(), coming, self.cluster)
+        if not keys:
+            return
+        names = volume_names(keys)
+        problem = ngettext(
+            "volume {names} has lost its claim and has the reclaim policy Delete. A provisioner that comes back would "
+            "erase it",
+            "volumes {names} have lost their claims and have the reclaim policy Delete. A provisioner that comes back "
+            "would erase them",
+            len(names),
+            names=", ".join(names),
+        )
+        hint = _("keep the data, then run the same command again: `{retain}`", retain=retain_command(names))
+        raise Refused.unchanged(problem, hint=hint)
 
     def try_replace(self) -> None:
         """Without `--replace`, find out what it would do, so that it is advised only where it works."""

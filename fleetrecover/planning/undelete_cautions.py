@@ -34,7 +34,11 @@ def volume_cautions(
     seen_going = [restored[each.key] for each in writes if each.key in restored and history.next_deletion(each)]
     their_claims = values(filter(None, map(objects.claim_key, seen_going)))
     live = {objects.metadata_or_empty(each).uid for each in their_claims.values()} - {""}
-    for key in sorted(claims.keys() | restored.keys()):
+    # A volume that still exists, and is bound to a claim that comes back, was never released.
+    returning = {objects.metadata_or_empty(history.value(each)).uid for each in writes if each.key.startswith(CLAIMS)}
+    bound = [key for key in volumes.keys() - restored.keys() if objects.phase(volumes[key]) == "Bound"]
+    intact = {key for key in bound if objects.claim_uid(volumes[key]) in returning}
+    for key in sorted((claims.keys() | restored.keys()) - intact):
         volume, claim = name_of(key), name_of(claims.get(key, key))
         if key not in volumes:
             yield _(

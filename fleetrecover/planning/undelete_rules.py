@@ -1,7 +1,8 @@
 """The rules that hold for every `undelete`, whatever was selected.
 
-1. No data is erased because of our write: every volume is written with the reclaim policy Retain (`volumes_to_retain`), and
-   `--replace` changes no claim's volume (`planning/_undelete_conflicts.py`).
+1. No data is erased because of our write: every volume is written with the reclaim policy Retain (`volumes_to_retain`),
+   nothing is written while a volume only waits for its provisioner (`volumes_awaiting_erasure`), and `--replace` changes no
+   claim's volume (`planning/_undelete_conflicts.py`).
 2. No live object is harmed: a Service does not come back on another's address or node port (`harmful`), old records do not
    hide a Helm release (`split_releases`), and a replaced object keeps its uid, and so its dependents (`cluster/_content.py`).
    No resource comes back in a version that its definition lacks (`unreadable_resources`). If Kubernetes deletes a replaced
@@ -23,7 +24,7 @@ from typing import Protocol
 from fleetrecover.cluster import helm, objects
 from fleetrecover.cluster._definitions import defined_versions, stored_versions, version_of
 from fleetrecover.cluster._kept import keep_live
-from fleetrecover.cluster.objects import ENDPOINTS, SECRETS, SERVICES, VOLUMES, name_of
+from fleetrecover.cluster.objects import CLAIMS, ENDPOINTS, SECRETS, SERVICES, VOLUMES, name_of
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.language import _
 from fleetrecover.planning._cautions import MAYBE_TOKEN
@@ -74,6 +75,26 @@ def volumes_to_retain(history: KeyHistory, writes: Sequence[KeyWrite]) -> frozen
     """
     volumes = (each for each in writes if each.key.startswith(VOLUMES))
     return frozenset(each.key for each in volumes if objects.loses_its_data(history.value(each)))
+
+
+def volumes_awaiting_erasure(
+    history: KeyHistory, wanted: Iterable[KeyWrite], coming: Sequence[tuple[KeyWrite, int]], cluster: RunningCluster
+) -> list[bytes]:
+    """Return the live volumes that are released under the policy Delete, if the `coming` versions may end their wait.
+
+    Such a disk is intact for as long as its provisioner is gone or broken, and etcd does not show which objects that needs.
+    So any write counts for the volume of a `wanted` claim. A workload counts for every volume that was bound at its moment.
+    """
+    if not coming:
+        return []
+    claims = [history.value(write) for write in wanted if write.key.startswith(CLAIMS)]
+    keys = {VOLUMES + name.encode() for name in map(objects.volume_of, claims) if name}
+    for moment in {moment for write, moment in coming if objects.kind_of(write.key) in (*objects.WORKLOADS, "pods")}:
+        volumes = history.under(VOLUMES, moment)
+        keys.update(each.key for each in volumes if objects.phase(history.value(each)) == "Bound")
+    live = cluster.values(keys)
+    released = [key for key, value in live.items() if objects.phase(value) in ("Released", "Failed")]
+    return [key for key in released if objects.loses_its_data(live[key])]
 
 
 def harmful(history: KeyHistory, writes: Sequence[KeyWrite], cluster: RunningCluster) -> dict[bytes, Obstacle]:

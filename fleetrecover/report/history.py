@@ -156,8 +156,11 @@ def _print_terminating(out: Console, history: OpenHistory, begun: Sequence[Termi
     for each in begun:
         text = _("{name} waits for {others}", name=key_name(each.key), others=_some(each.waits_for, whole=whole))
         _print_row(out, history, each.before, text)
+        if each.caution:
+            prose(out, each.caution, first=INDENT, then=INDENT)
         _print_steps(out, each.steps)
-    prose(out, _("Once such an object is gone, `fleetrecover history` prints the command that brings it back."))
+    if not any(each.caution for each in begun):
+        prose(out, _("Once such an object is gone, `fleetrecover history` prints the command that brings it back."))
     out.print()
 
 
@@ -369,7 +372,7 @@ def history_document(
             }
             for each in begun
         ],
-        "cautions": list(filter(None, (history.failure, history.clock_warning))),
+        "cautions": list(filter(None, (history.failure, history.clock_warning, *(each.caution for each in begun)))),
         "next": str(listing.command) if listing.command else None,
     }
     if overwrites is not None:
