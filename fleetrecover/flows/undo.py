@@ -16,7 +16,7 @@ from fleetrecover.apply.events import Events
 from fleetrecover.apply.handlers import UNDO
 from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.run_ids import run_paths
-from fleetrecover.cluster.runs import find_run
+from fleetrecover.cluster.runs import find_run, run_of
 from fleetrecover.commands.restore import RestoreState, restore_state
 from fleetrecover.diagnosis.advice import refuse_without_rights
 from fleetrecover.diagnosis.rules.reachability import Again
@@ -33,13 +33,22 @@ from fleetrecover.errors import (
 from fleetrecover.facts import RESTORE, Survey
 from fleetrecover.flows._lost_writes import naming_lost_keys
 from fleetrecover.flows.losses import losses_of_undo
-from fleetrecover.flows.session import Environment, Flow, NothingToDo, Observation, RunHandle, carry_out, unless_held
+from fleetrecover.flows.session import (
+    Environment,
+    Flow,
+    NothingToDo,
+    Observation,
+    RunHandle,
+    carry_out,
+    recorded,
+    unless_held,
+)
 from fleetrecover.language import _, formatted, joined
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning import undo as u
 from fleetrecover.planning.clean import AcceptedLoss, CleanPlan, check_kept, make_clean, to_remove
 from fleetrecover.planning.ending import LastLook, describe_failed, reconnect_advice
-from fleetrecover.records._continuations import continuations
+from fleetrecover.records._continuations import continuations, continued_run
 from fleetrecover.records.documents import stages_document
 from fleetrecover.records.journal import Journal
 from fleetrecover.records.results import StepResult
@@ -91,20 +100,19 @@ def undo(means: UndoEnvironment, wanted: str, accepted: AcceptedLoss | None = No
 
     Raises InputError, Refused or Held before any change, and StoppedPartWay after.
     """
-    accepted = accepted or AcceptedLoss()
-    for later in _continuations_in_effect(means, wanted):
-        carry_out(_Undo(means, later, accepted), means)
-    return carry_out(_Undo(means, wanted, accepted), means)
+    return carry_out(_Undo(means, wanted, accepted or AcceptedLoss()), means)
 
 
-def _continuations_in_effect(env: UndoEnvironment, wanted: str) -> list[str]:
-    """Return the later runs that the wanted run's own command has started, latest first. They are undone before it."""
-    later = continuations(env.fleet.cluster, wanted)
-    if not later:
-        return []
-    survey = take_survey(env.fleet, env.transport, logs=False)
-    in_effect = {run_dir.run for node in survey.nodes for run_dir in node.keeps if not run_dir.undone}
-    return [run for run in later if run in in_effect]
+def _run_to_undo(survey: Survey, wanted: str) -> str:
+    """Return the first run of the command that `wanted` belongs to. Half of that command's undo would leave no quorum."""
+    run = _run_meant(survey, wanted)
+    first = continued_run(survey.fleet.cluster, run)
+    return first if _is_in_effect(survey, first) else run
+
+
+def _is_in_effect(survey: Survey, run: str) -> bool:
+    """Return whether a node has backups of the run that no undo has restored."""
+    return any(not run_dir.undone for __, run_dir in run_of(survey, run).dirs)
 
 
 @dataclass(frozen=True)
@@ -119,9 +127,9 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
         survey = take_survey(self.means.fleet, self.means.transport)
         refuse_without_rights(survey.nodes)
         with unless_held(self.means, survey):
-            run = agreed.run if agreed else _run_meant(survey, self.wanted)
-            survey = look_at_kept(survey, self.means.transport, run)
-            plan = _plan(self.means, survey, run)
+            run = agreed.run if agreed else _run_to_undo(survey, self.wanted)
+            later = [each for each in continuations(survey.fleet.cluster, run) if _is_in_effect(survey, each)]
+            survey, plan = _plan(self.means, survey, run, later)
             if not plan.stages and agreed is None:
                 return NothingToDo(_nothing_left(survey, plan))
             _refuse_blind(plan, self.accepted)
@@ -146,9 +154,45 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
         return {"survivor": seen.plan.survivor, "plan": stages_document(seen.survey, seen.plan.stages)}
 
     def work(self, seen: Observation[u.UndoPlan], grip: RunHandle) -> UndoReport:
-        worker = _worker(self.means, seen.survey, grip.token, grip.journal)
-        failed = worker.run_past_failures(seen.plan.stages)
-        return replace(_judge_undo(self.means, seen.plan, worker, failed), losses=seen.losses)
+        env, survey, plan = self.means, seen.survey, seen.plan
+        outcomes: list[StepResult] = []
+        # The agreed plan of several runs is a preview. Each undo is planned from what the one before it has left.
+        for later in seen.plan.later:
+            outcomes += self.undo_later_run(survey, later, grip)
+            survey = take_survey(env.fleet, env.transport)
+        if seen.plan.later:
+            survey, plan = self.plan_next(survey, seen.run)
+        worker = _worker(env, survey, grip.token, grip.journal)
+        failed = worker.run_past_failures(plan.stages)
+        report = _judge_undo(env, plan, worker, failed)
+        return replace(
+            report,
+            nodes=seen.plan.nodes,
+            written_since=seen.plan.written_since,
+            outcomes=(*outcomes, *report.outcomes),
+            losses=seen.losses,
+        )
+
+    def undo_later_run(self, survey: Survey, run: str, grip: RunHandle) -> tuple[StepResult, ...]:
+        """Undo a run that continued the wanted one. A host that is away does not stop the next undo, which reports it."""
+        survey, plan = self.plan_next(survey, run)
+        with recorded(survey.fleet.cluster, run, self.command, {"survivor": plan.survivor}, self.stopped) as journal:
+            worker = _worker(self.means, survey, grip.token, grip.journal)
+            failed = worker.run_past_failures(plan.stages)
+            report = _judge_undo(self.means, replace(plan, away={}), worker, failed)
+            journal.write("end", **self.ended(report))
+        return report.outcomes
+
+    def plan_next(self, survey: Survey, run: str) -> tuple[Survey, u.UndoPlan]:
+        """Plan the undo of one of several runs. Raises StoppedPartWay for a refusal, because nodes may have changed."""
+        try:
+            survey, plan = _plan(self.means, survey, run)
+            _refuse_blind(replace(plan, agreed=True), self.accepted)
+        except (Refused, Undetermined) as error:
+            raise StoppedPartWay(
+                _("run {run} is not undone: {problem}", run=run, problem=error.problem), hint=error.hint
+            ) from error
+        return survey, plan
 
     def ended(self, result: UndoReport) -> Mapping[str, Any]:
         return {"outcome": result.outcome, "written_since": result.written_since}
@@ -177,8 +221,10 @@ def _run_meant(survey: Survey, wanted: str) -> str:
         ) from error
 
 
-def _plan(env: UndoEnvironment, survey: Survey, run: str) -> u.UndoPlan:
-    """Plan the undo. For a restore, first read its progress from the nodes."""
+def _plan(env: UndoEnvironment, survey: Survey, run: str, later: Sequence[str] = ()) -> tuple[Survey, u.UndoPlan]:
+    """Read the backups, and a restore's progress. Return the survey with them, and the plan of the undo."""
+    for each in (*later, run):
+        survey = look_at_kept(survey, env.transport, each)
     nodes = {node.name: node for node in survey.nodes if node.accessible and node.keep(run) is not None}
     states: dict[str, RestoreState] = {}
     if any((run_dir := node.keep(run)) and run_dir.pin and run_dir.pin.kind == RESTORE for node in nodes.values()):
@@ -193,7 +239,7 @@ def _plan(env: UndoEnvironment, survey: Survey, run: str) -> u.UndoPlan:
                     _("{message}; nothing was changed", message=found.message), hint=_("run the same command again")
                 ) from found
             states[name] = found
-    return u.make_undo(survey, run, states)
+    return survey, u.make_undo(survey, run, states, later=later)
 
 
 def _refuse_blind(plan: u.UndoPlan, accepted: AcceptedLoss) -> None:
@@ -244,7 +290,8 @@ def _same(agreed: u.UndoPlan, fresh: u.UndoPlan) -> bool:
     """Return whether the fresh plan is still the one that was confirmed."""
     more = (fresh.written_since or 0) > (agreed.written_since or 0) + SLACK
     known = fresh.written_since is not None or agreed.written_since is None
-    return fresh.nodes == agreed.nodes and set(fresh.held_back) == set(agreed.held_back) and known and not more
+    same_scope = (fresh.nodes, fresh.later) == (agreed.nodes, agreed.later)
+    return same_scope and set(fresh.held_back) == set(agreed.held_back) and known and not more
 
 
 def _if_gone(silent: Sequence[str]) -> str:

@@ -65,6 +65,7 @@ class UndoPlan:
     - `serves_on`: only names are restored, and no etcd is stopped. `serving`: a member is healthy now.
     - `silent`: the hosts that do not respond at all, if another host has a WAL to recover from.
     - `hides`: the last copy of data that the undo would take out of use, and `instead` the alternative; empty if none.
+    - `later`: the runs that continued this one after a failure, latest first. They are undone before it.
     """
 
     run: str
@@ -89,6 +90,7 @@ class UndoPlan:
     lowers_revision: bool = False  # the run had raised it
     was_available: bool | None = None  # whether a restore replaced a cluster that had quorum; None if not recorded
     lowers_term: bool = field(default=False, kw_only=True)  # the run had raised it
+    later: tuple[str, ...] = field(default=(), kw_only=True)
 
     @property
     def blind(self) -> bool:
@@ -212,18 +214,74 @@ def silent_hosts(survey: Survey) -> tuple[str, ...]:
     return tuple(node.name for node in survey.nodes if not ssh_responds(node))
 
 
-def make_undo(survey: Survey, run: str, states: Mapping[str, RestoreState] | None = None) -> UndoPlan:
-    """Return the plan. `states` is what a restore has left on each node. Raises Refused if undoing the run would do harm."""
+def make_undo(
+    survey: Survey, run: str, states: Mapping[str, RestoreState] | None = None, *, later: Sequence[str] = ()
+) -> UndoPlan:
+    """Return the plan. `states` is what a restore has left on each node. Raises Refused if undoing the run would do harm.
+
+    With `later` runs, the plan is a preview of all their undos and this one, and describes the state after the last.
+    """
+    states = states or {}
+    if not later:
+        return _plan_one(survey, survey, run, states)
+    before = make_undo(survey, later[-1], later=later[:-1])
+    return _in_sequence(before, _plan_one(survey, _as_if_undone(survey, later), run, states))
+
+
+def _as_if_undone(survey: Survey, runs: Collection[str]) -> Survey:
+    """Return the survey as the next undo will find the nodes: without these runs' containers, and without their quorum."""
+    nodes = []
+    for node in survey.nodes:
+        in_effect = [run_dir for run_dir in node.keeps if run_dir.run in runs and not run_dir.undone]
+        nodes.append(
+            replace(
+                node,
+                keeps=tuple(replace(each, undone=True) if each in in_effect else each for each in node.keeps),
+                containers=tuple(each for each in node.containers if each.made_by not in runs),
+                status=None if any(moves(node, each) for each in in_effect) else node.status,
+            )
+        )
+    return replace(survey, nodes=tuple(nodes))
+
+
+def _in_sequence(before: UndoPlan, last: UndoPlan) -> UndoPlan:
+    """Return one plan for two undos. On the hosts that `last` acts on, only its result counts."""
+    stays_stopped = {place: why for place, why in before.held_back.items() if place[0] not in last.nodes}
+    # Both count up to the present revision, so the greater number includes the other.
+    written_since = None
+    if before.written_since is not None and last.written_since is not None:
+        written_since = max(before.written_since, last.written_since)
+    return replace(
+        last,
+        later=(*before.later, before.run),
+        stages=(*before.stages, *last.stages),
+        finished=before.finished or last.finished,
+        written_since=written_since,
+        gone=tuple(dict.fromkeys((*last.gone, *before.gone))),
+        agreed=before.agreed or last.agreed,
+        held_back={**stays_stopped, **last.held_back},
+        serves_on=before.serves_on and last.serves_on,
+        hides=before.hides or last.hides,
+        instead=before.instead or last.instead,
+        lowers_revision=before.lowers_revision or last.lowers_revision,
+        lowers_term=before.lowers_term or last.lowers_term,
+    )
+
+
+def _plan_one(now: Survey, survey: Survey, run: str, states: Mapping[str, RestoreState]) -> UndoPlan:
+    """Plan the undo of one run. It starts from `survey`, and its losses are measured against `now`."""
     kept = {node.name: run_dir for node in survey.nodes if (run_dir := node.keep(run)) is not None}
     kind = kind_of(kept.values())
     todo = _hosts_to_undo(survey, kept)
     _refuse_harm(survey, run, kind, todo, kept)
-    states = states or {}
     # If the run only renamed instances, etcd keeps running and the start order does not matter.
     names = run_of(survey, run).names_only
     starting = StartOrder() if names else who_starts(survey, run, todo)
     stages = _stages(survey, run, kind, todo, starting)
-    change = restored_change(survey, kept, states) if kind == RESTORE else undo_change(survey, run, kind, todo)
+    if kind == RESTORE:
+        change = restored_change(now, kept, states)
+    else:
+        change = undo_change(now, run, kind, _hosts_to_undo(now, kept))
     installed = [state.note for state in states.values() if state.adopted and state.note]
     return UndoPlan(
         run=run,
@@ -243,7 +301,7 @@ def make_undo(survey: Survey, run: str, states: Mapping[str, RestoreState] | Non
         lowers_revision=_was_bumped(survey, run) or any(note.get("bump") for note in installed),
         lowers_term=any(proof.term for proof in _proofs(survey, run)),
         was_available=next((note.get("available") for note in installed), None),
-        serving=bool(survey.healthy),
+        serving=bool(now.healthy),
         silent=silent_hosts(survey),
         lost_objects=None,
         **left_behind(survey, run),

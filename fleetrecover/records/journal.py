@@ -188,8 +188,16 @@ def find_run(run: str, directory: Path | None = None) -> Path:
     root = directory or state_directory()
     paths = {path.stem: path for path in root.glob("*/*.jsonl")}
     path = paths[match_run(run, paths, where="on this workstation")]
-    first = next((event[CONTINUES] for event in read_events(path) if CONTINUES in event), None)
-    return paths.get(str(first), path)
+    return paths.get(first_run(path), path)
+
+
+def first_run(journal: Path) -> str:
+    """Return the run with which a journal's command began. That is another one if the command fell back after a failure."""
+    try:
+        events = read_events(journal)
+    except InputError:
+        return journal.stem  # a missing or damaged journal must not block an undo; `runs` reports the damage
+    return next((str(event[CONTINUES]) for event in events if CONTINUES in event), journal.stem)
 
 
 def summary(path: Path) -> PastRun:

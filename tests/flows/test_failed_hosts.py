@@ -1,5 +1,6 @@
 """A host that fails during a run is left out only where no write can be lost and no second cluster can form."""
 
+from contextlib import closing
 from dataclasses import replace
 
 import pytest
@@ -14,8 +15,10 @@ from fleetrecover.flows.recover import recover
 from fleetrecover.planning._failed_hosts import Guard, Stakes, guard_against, has_every_write
 from fleetrecover.planning.ending import LastLook, ending
 from fleetrecover.planning.fingerprint import fingerprint
+from fleetrecover.records.journal import Journal
 from fleetrecover.records.saved_plan import SavedPlan
 from fleetrecover.report.confirmation import consequences
+from fleetrecover.util.run_names import LAST
 from tests.flows.test_endings import PANIC, env, fail_once, with_stopped_member
 from tests.planning.builders import with_node
 from tests.worlds import outage_series
@@ -23,6 +26,8 @@ from tests.worlds.builders import off, on, product, say, serving, wiped  # noqa:
 from tests.worlds.regressions import available
 from tests.worlds.step_effects import Hands
 from tests.worlds.world import World
+
+HIDES = {"hides": "n3 has the last copy", "instead": "recover"}
 
 
 def cluster(version: str = "3.4.23", size: int = 3) -> World:
@@ -78,7 +83,10 @@ def test_the_second_voter_of_two_is_left_out_although_it_is_unreachable(monkeypa
     assert available(world) == {1, 3} and has_all_writes(world)
 
 
-def test_one_undo_rolls_back_a_run_and_its_rebuild_after_a_failure(monkeypatch):
+@pytest.fixture
+def rebuilt(tmp_path, monkeypatch):
+    """A cluster whose reset went on without a failed host, its writes from before, and the ids of the two runs."""
+    monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path))
     world = cluster("3.3.25")
     wiped(world, "n2", "n3")
     world.host("n2").is_broken = True
@@ -87,8 +95,57 @@ def test_one_undo_rolls_back_a_run_and_its_rebuild_after_a_failure(monkeypatch):
     first, second = sorted(world.host("n1").kept)
     assert report.run == first and "An undo of this run includes it" in report.next
     assert say(world, "undo", run=first).code == 20, "without the journal, the runs are not known to belong together"
-    monkeypatch.setattr(undo, "continuations", lambda *_: [second])
-    assert say(world, "undo", run=first).code == 0
+    with closing(Journal.open(world.fleet.cluster, second)) as journal:
+        journal.write("begin", continues=first)
+    return world, original, first, second
+
+
+def undo_with_prompts(world, wanted):
+    prompts = []
+    report = undo.undo(replace(env(world), confirm=lambda _survey, plan: prompts.append(plan)), wanted)
+    world.settle()
+    return report, prompts
+
+
+@pytest.mark.parametrize("form", ["last", "first", "prefix", "second"])
+def test_one_undo_with_one_prompt_rolls_back_a_run_and_its_rebuild_after_a_failure(rebuilt, form):
+    world, original, first, second = rebuilt
+    world.client_writes(4)
+    wanted = {"last": LAST, "first": first, "prefix": first[:-1], "second": second}[form]
+    report, [plan] = undo_with_prompts(world, wanted)
+    assert (report.run, plan.run, plan.later) == (first, first, (second,))
+    assert report.written_since == plan.written_since == 4
+    assert report.nodes == plan.nodes and set(plan.nodes) == {"n1", "n2", "n3"}
+    assert world.host("n1").disk.writes == original and len(world.host("n1").disk.roster().voters) == 3
+
+
+def test_undo_last_leaves_the_command_before_the_last(rebuilt):
+    world, __, first, second = rebuilt
+    world.host("n2").is_broken = False
+    wiped(world, "n3")
+    assert say(world, "recover").code == 0
+    report, [plan] = undo_with_prompts(world, LAST)
+    assert report.run > second and not plan.later
+    assert not any(world.host("n1").kept[run].undone for run in (first, second))
+
+
+def test_a_refusal_of_the_first_run_comes_before_its_rebuild_is_undone(rebuilt, monkeypatch):
+    world, __, first, second = rebuilt
+    monkeypatch.setattr("fleetrecover.planning.undo.left_behind", lambda _survey, run: HIDES if run == first else {})
+    assert say(world, "undo", run=LAST).code == 20
+    assert available(world) == {1, 3} and not world.host("n1").kept[second].undone
+
+
+def test_undo_last_finishes_an_undo_that_stopped_between_the_two_runs(rebuilt, monkeypatch):
+    world, original, first, second = rebuilt
+
+    def left_behind(survey, run):
+        return HIDES if run == first and not survey.healthy and world.host("n1").kept[second].undone else {}
+
+    with monkeypatch.context() as patch:
+        patch.setattr("fleetrecover.planning.undo.left_behind", left_behind)
+        assert say(world, "undo", run=LAST).code == 21
+    assert say(world, "undo", run=LAST).code == 0
     assert world.host("n1").disk.writes == original and len(world.host("n1").disk.roster().voters) == 3
 
 

@@ -254,6 +254,8 @@ def _show_undo(out: Any, survey: Any, plan: Any) -> None:
 
     def show(to: Any, cut: Cut) -> None:
         prose(to, _("Cluster {cluster}: undo run {run}.", cluster=plan.cluster, run=plan.run), style="bold")
+        for run in plan.later:
+            prose(to, _("Run {run} continued it after a failure, and is undone first.", run=run))
         print_stages(to, plan.stages, steps=not cut.steps, commands_of=survey.fleet if settings.verbose else None)
         for warning in plan.warnings:
             prose(to, _("WARNING: {warning}", warning=warning), style="bold red")
