@@ -232,7 +232,7 @@ def _refuse_several_members(survey: Survey) -> None:
     logs = OnHost(survey.fleet, node.host, hand.logs(stopped[0] if stopped else members[0].name))
     hint = _("`{logs}` shows a member's log", logs=logs)
     if stopped:
-        start = OnHost(survey.fleet, node.host, hand.start(" ".join(stopped)))
+        start = OnHost(survey.fleet, node.host, " && ".join(map(hand.start, stopped)))
         hint = _("start them with `{start}`. If one exits again, {logs}", start=start, logs=hint)
     raise InputError.unchanged(
         _(

@@ -97,7 +97,7 @@ class ClusterSource:
                 written = (f"{user}@" if user else "") + f"[{address}]"
                 raise InputError(
                     _("--from {origin}: put an IPv6 address in brackets", origin=origin),
-                    hint=f"fleetrecover {settings.command or 'init'} --from '{written}'",
+                    hint=f"fleetrecover {settings.command or 'init'} --from {shlex.quote(written)}",
                 )
             raise InputError(
                 _("--from {origin}: not a host", origin=origin),

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from fleetrecover import bounds, limits
 from fleetrecover.commands.base import Action, Probe
-from fleetrecover.commands.shell import flush_file, function, node_script, quote
+from fleetrecover.commands.shell import flush_file, function, join, node_script, quote
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 
@@ -86,7 +86,7 @@ def _parse(result: Result) -> ApiServer:
         max(versions, default=None),
         values.get("installer", ""),
         values.get("paused-by", ""),
-        values.get("start", ""),
+        join(values.get("start", "").split()),
     )
 
 

@@ -30,7 +30,7 @@ def _with_sudo(command: str) -> str:
     # The login's own shell would expand a pattern, open a redirection and run a second command without root's rights.
     if set(re.sub(_QUOTED, "", command)) & set("*?;|<>"):
         return f"sudo sh -c {quote(command)}"
-    return "sudo " + command.replace("$(", "$(sudo ")
+    return "sudo " + re.sub(rf"({_QUOTED})|\$\(", lambda found: found[1] or "$(sudo ", command)
 
 
 @dataclass(frozen=True)

@@ -16,6 +16,7 @@ from fleetrecover.cluster.histories import recoveries_that_lost
 from fleetrecover.cluster.lineage import ForkPoint, backups_of, fork_points, fork_that_lost
 from fleetrecover.commands import probes
 from fleetrecover.commands.history import StoredKey, batches
+from fleetrecover.commands.shell import quote
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.rules.histories import CLUSTER_BEHIND_DISK
 from fleetrecover.errors import FleetRecoverError, Refused, RemoteError
@@ -156,7 +157,10 @@ def open_backup(reader: HistoryReader, name: str) -> OpenHistory | None:
     if fork is None:
         raise Refused.unchanged(
             _("{backup} has no write beyond the log that a recorded recovery started from", backup=name),
-            hint=_("to take keys from its database, give `--from {backup}/member/snap/db` and name them", backup=name),
+            hint=_(
+                "to take keys from its database, give `--from {backup}/member/snap/db` and name them",
+                backup=quote(name),
+            ),
         )
     keys, lost, shared = _read(reader, _Source(survey.node(host), fork, run, path))
     if lost.missing:

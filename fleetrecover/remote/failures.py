@@ -603,8 +603,9 @@ def after_timeout(target: Target) -> str:
 
 def route(target: Target) -> str:
     """Return the words after `ssh` that lead to a target."""
-    jump = f"-J {target.gateway.user}@{target.gateway.address}:{target.gateway.port} " if target.gateway else ""
+    via = target.gateway
+    jump = f"-J {shlex.quote(f'{via.user}@{via.address}:{via.port}')} " if via else ""
     port = f"-p {target.port} " if target.port != DEFAULT_PORT else ""
     key = f"-i {_typed(str(target.keys[0]))} " if target.must_load else ""
     known = f"-o UserKnownHostsFile={_as_option(_first_file(target))} " if target.own_known_hosts else ""
-    return f"{key}{known}{jump}{port}{target.user}@{target.address}"
+    return f"{key}{known}{jump}{port}{shlex.quote(f'{target.user}@{target.address}')}"

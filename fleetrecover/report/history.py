@@ -17,6 +17,7 @@ from fleetrecover.cluster.deletions import Deletion, Scope
 from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.object_lookup import ObjectVersion
 from fleetrecover.cluster.objects import DERIVED, NAMESPACES, WORKLOADS, kind_of
+from fleetrecover.commands.shell import quote
 from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.diagnosis.terminating import Terminating
 from fleetrecover.language import _, counted, formatted, joined
@@ -211,7 +212,8 @@ def _print_offer(out: Console, history: OpenHistory, listing: Listing, scope: Sc
         print_labelled(out, _("Choose"), [listing.undecided + ".", how])
     if history.snapshot:
         restore = _(
-            "`snapshot restore {name} --at REVISION` takes the whole cluster back to a row.", name=history.snapshot
+            "`snapshot restore {name} --at REVISION` takes the whole cluster back to a row.",
+            name=quote(history.snapshot),
         )
     else:
         restore = _(

@@ -83,7 +83,10 @@ class MemberIdentity:
 
 
 class ManualCommands(Protocol):
-    """The commands and terms for this runtime that messages suggest to the operator."""
+    """The commands and terms for this runtime that messages suggest to the operator.
+
+    Each command quotes its own arguments, which may come from a node or a snapshot. Only `words` is shell text already.
+    """
 
     @property
     def noun(self) -> str:
@@ -120,7 +123,7 @@ class ManualCommands(Protocol):
         ...
 
     def autostart(self, names: str) -> str:
-        """Return the command that makes instances start automatically."""
+        """Return the command that makes an instance start automatically."""
         ...
 
     def no_autostart(self, name: str) -> str:

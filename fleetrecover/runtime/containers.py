@@ -48,6 +48,9 @@ class ContainerManualCommands:
 
     cli: str
 
+    def _line(self, *words: str) -> str:
+        return join((self.cli, *words))
+
     @property
     def noun(self) -> str:
         """The word for an instance."""
@@ -64,35 +67,35 @@ class ContainerManualCommands:
 
     def list(self) -> str:
         """Return the command that lists all containers."""
-        return f"{self.cli} ps -a"
+        return self._line("ps", "-a")
 
     def stop(self, name: str) -> str:
         """Return the command that stops a container gracefully."""
-        return f"{self.cli} stop -t {STOP_GRACE} {name}"
+        return self._line("stop", "-t", str(STOP_GRACE), name)
 
     def start(self, name: str) -> str:
         """Return the command that starts a container."""
-        return f"{self.cli} start {name}"
+        return self._line("start", name)
 
     def rename(self, name: str, to: str) -> str:
         """Return the command that renames a container."""
-        return f"{self.cli} rename {name} {to}"
+        return self._line("rename", name, to)
 
     def remove(self, name: str) -> str:
         """Return the command that removes a container."""
-        return f"{self.cli} rm {name}"
+        return self._line("rm", name)
 
     def autostart(self, names: str) -> str:
         """Return the command that sets the restart policy to `always`."""
-        return f"{self.cli} update --restart=always {names}"
+        return self._line("update", "--restart=always", names)
 
     def no_autostart(self, name: str) -> str:
         """Return the command that removes the restart policy."""
-        return f"{self.cli} update --restart=no {name}"
+        return self._line("update", "--restart=no", name)
 
     def copy_out(self, name: str, path: str, to: str) -> str:
         """Return the command that copies a directory out of a container."""
-        return f"{self.cli} cp {name}:{quote(path)} {quote(to)}"
+        return self._line("cp", f"{name}:{path}", to)
 
     def when_mute(self, said: str, typed: Callable[[str], str]) -> str:
         """Return advice for a container runtime that does not respond."""
@@ -111,17 +114,17 @@ class ContainerManualCommands:
 
     def logs(self, name: str) -> str:
         """Return the command that shows a container's last log lines."""
-        return f"{self.cli} logs --tail 20 {name}"
+        return self._line("logs", "--tail", "20", name)
 
     def etcdctl(self, instance: Container, words: str) -> str:
         """Return an etcdctl command, adding the variables that the container's environment lacks."""
         has = container_spec(instance.spec).env if instance.spec is not None else ()
         given = [f"-e {each}" for each in settings(instance.endpoint, instance.tls) if each not in has]
-        return " ".join((self.cli, "exec", *given, instance.name, "etcdctl", words))
+        return " ".join((self._line("exec"), *given, quote(instance.name), "etcdctl", words))
 
     def get_image(self, image: str) -> str:
         """Return the command that pulls an image."""
-        return f"{self.cli} pull {image}"
+        return self._line("pull", image)
 
     def definition(self) -> str:
         """Describe the input that `--like` takes."""

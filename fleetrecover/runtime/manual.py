@@ -79,7 +79,7 @@ def stand_in_for_rancher(hand: ManualCommands, cli: str, rancher: Container, nam
 
 def back_to_rancher(hand: ManualCommands, name: str, rancher: str) -> str:
     """Remove the etcd that has stood in for Rancher's, and start Rancher."""
-    return _all(hand.stop(name), hand.remove(name), hand.start(quote(rancher)))
+    return _all(hand.stop(name), hand.remove(name), hand.start(rancher))
 
 
 def move_data(data: DataDir | None, suffix: str, *, after: str = "") -> str:

@@ -140,7 +140,7 @@ class PodManualCommands:
     def etcdctl(self, instance: Container, words: str) -> str:
         """Return an etcdctl command that uses flags: `crictl exec` cannot set variables, and the image has no `env`."""
         files = zip(("--cacert", "--cert", "--key"), instance.tls, strict=False)
-        given = [f"--endpoints={instance.endpoint}", *(f"{option}={quote(path)}" for option, path in files)]
+        given = [f"--endpoints={quote(instance.endpoint)}", *(f"{option}={quote(path)}" for option, path in files)]
         enter = "crictl exec $(crictl ps -q --name etcd)"
         if instance.spec is not None and _engine_of(container_spec(instance.spec)) == pods.DOCKER:
             # The etcdctl of 3.3 defaults to the v2 API.
@@ -149,7 +149,7 @@ class PodManualCommands:
 
     def get_image(self, image: str) -> str:
         """Return the command that pulls an image."""
-        return f"{'docker' if self.on_docker else 'crictl'} pull {image}"
+        return join(("docker" if self.on_docker else "crictl", "pull", image))
 
     def definition(self) -> str:
         """Describe the input that `--like` takes."""

@@ -66,29 +66,30 @@ class ServiceManualCommands:
 
     def stop(self, name: str) -> str:
         """Return the command that stops a service. RKE2's etcd outlives its service, and may hang."""
+        stop = join(("systemctl", "stop", name))
         if name.startswith("rke2"):
-            return f"systemctl stop {name} && (pkill -KILL -f '^[^ ]*etcd --config-file=.*/server/db/etcd/' || true)"
-        return f"systemctl stop {name}"
+            return f"{stop} && (pkill -KILL -f '^[^ ]*etcd --config-file=.*/server/db/etcd/' || true)"
+        return stop
 
     def start(self, name: str) -> str:
         """Return the command that starts a service."""
-        return f"systemctl start {name}"
+        return join(("systemctl", "start", name))
 
     def rename(self, name: str, to: str) -> str:
         """Return the command that unblocks a service. A service is never renamed, only blocked by a drop-in."""
-        return f"rm {SETTINGS}/{to}.service.d/{services.HELD} && systemctl daemon-reload"
+        return join(("rm", f"{SETTINGS}/{to}.service.d/{services.HELD}")) + " && systemctl daemon-reload"
 
     def remove(self, name: str) -> str:
         """Return the command that stops and disables a service."""
-        return f"systemctl disable --now {name}"
+        return join(("systemctl", "disable", "--now", name))
 
     def autostart(self, names: str) -> str:
-        """Return the command that enables services."""
-        return f"systemctl enable {names}"
+        """Return the command that enables a service."""
+        return join(("systemctl", "enable", names))
 
     def no_autostart(self, name: str) -> str:
         """Return the command that disables a service."""
-        return f"systemctl disable {name}"
+        return join(("systemctl", "disable", name))
 
     def copy_out(self, name: str, path: str, to: str) -> str:
         """Return the command that copies a directory."""
@@ -106,7 +107,7 @@ class ServiceManualCommands:
 
     def logs(self, name: str) -> str:
         """Return the command that shows a service's last log lines."""
-        return f"journalctl -u {name} -n 20"
+        return join(("journalctl", "-u", name, "-n", "20"))
 
     def etcdctl(self, instance: Container, words: str) -> str:
         """Return a command that runs the host's etcdctl."""

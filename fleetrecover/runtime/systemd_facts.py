@@ -13,6 +13,7 @@ from pathlib import PurePosixPath
 from urllib.parse import urlsplit
 
 from fleetrecover.commands import distributions, probes, services
+from fleetrecover.commands.shell import quote
 from fleetrecover.errors import FleetRecoverError, FormatError, Unsupported
 from fleetrecover.etcd.config import EtcdConfig, client_endpoint, config_file, etcdctl_tls
 from fleetrecover.etcd.config_file import MOST_BYTES, flags_of
@@ -332,8 +333,8 @@ def pasted(spec: UnitSpec, *, start: bool = True) -> str:
     lines += [f"Environment={exec_line((f'{name}={value}',)).replace('$$', '$')}" for name, value in spec.env]
     lines += [f"ExecStart={exec_line(spec.argv)}", "Restart=always", "LimitNOFILE=65536", "", "[Install]"]
     text = "\n".join([*lines, "WantedBy=multi-user.target"])
-    path = f"/etc/systemd/system/{spec.name}.service"
-    then = f"; systemctl start {spec.name}" if start else ""
+    path = quote(f"/etc/systemd/system/{spec.name}.service")
+    then = f"; systemctl start {quote(spec.name)}" if start else ""
     return f"cat >{path} <<'END'\n{text}\nEND\nchmod 600 {path}; systemctl daemon-reload{then}\n"
 
 

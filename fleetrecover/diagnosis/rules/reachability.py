@@ -527,7 +527,7 @@ def refuse_living_dead(survey: Survey, wish: RecoverOptions) -> None:
     evidence = joined("; ", (_signs_of_life(survey, node, wish) for node in alive))
     stands_for = dict(resolved(survey, wish).spelt)
     typed = [word for node in alive for word in sorted(wish.dead) if stands_for.get(word, word) == node.name]
-    words = " ".join(f"--dead {word}" for word in typed)
+    words = " ".join(f"--dead {shlex.quote(word)}" for word in typed)
     raise Refused.unchanged(
         _("{details}; --dead is for hosts that are powered off", details=evidence),
         hint=_(

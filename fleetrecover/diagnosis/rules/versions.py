@@ -35,6 +35,7 @@ from fleetrecover.cluster.versions import (
     unknown_flags,
     wrong_tags,
 )
+from fleetrecover.commands.shell import quote
 from fleetrecover.diagnosis.advice import on_host, to_update_urls
 from fleetrecover.diagnosis.data_advice import save_and_restore_advice
 from fleetrecover.diagnosis.finding import (
@@ -453,7 +454,7 @@ def _flags(
 ) -> Finding:
     flags = ", ".join(f"--{name}" for name in unknown)
     return UNKNOWN_FLAG.on(
-        node.name, instance=called(survey, node, own), found=version_text(found), flags=flags, name=own.name
+        node.name, instance=called(survey, node, own), found=version_text(found), flags=flags, name=quote(own.name)
     )
 
 

@@ -13,6 +13,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
+from fleetrecover.commands.shell import quote
 from fleetrecover.errors import InputError
 from fleetrecover.inventory.ansible.files import secret
 from fleetrecover.inventory.ansible.groups import Groups
@@ -318,7 +319,7 @@ def _further_notes(host: _Host, words: SshOptions) -> None:
         host.notes.append(
             _(
                 "Ansible uses the ssh configuration {config}. To use it too: `export FLEETRECOVER_SSH_CONFIG={config}`",
-                config=words.config,
+                config=quote(words.config),
             )
         )
     if words.unchecked or host.variables.get("ansible_host_key_checking") in (False, "false", "False", "no"):
