@@ -13,6 +13,7 @@ from fleetrecover.diagnosis.data_advice import way_back
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Survey
 from fleetrecover.language import _, formatted, joined
+from fleetrecover.language.message import listed
 from fleetrecover.planning.undo import where, why_unreachable
 from fleetrecover.steps import RemoveKept, RemoveRun, Stage, Step, stage
 
@@ -31,15 +32,15 @@ class AcceptedLoss:
 
 
 def check_all_kept(survey: Survey, runs: Sequence[str], accepted: AcceptedLoss) -> None:
-    """Raise Refused if `check_kept` refuses any of the runs, with the one command that cleans them all."""
+    """Raise Refused if `check_kept` refuses any of the runs. It shows each loss, and the one command that accepts all."""
     refusals = _refusals(survey, runs, accepted)
     if not refusals:
         return
     most = max(ahead_of_serving(survey, run).count for run in runs)
     needed = AcceptedLoss(most, unknown=bool(_refusals(survey, runs, AcceptedLoss(most))))
-    run, error = next(iter(refusals.items()))
+    losses = listed(describe_losses(survey, runs), _("nothing was removed"))
     raise Refused(
-        _("run {run}: {error}", run=run, error=error.message),
+        _("deleting these backups can lose writes permanently: {losses}", losses=losses),
         hint=_(
             "`fleetrecover clean RUN` shows the loss of each of these runs: {runs}. To accept them all: `fleetrecover clean "
             "--finished --accept-loss {loss}`",
@@ -49,14 +50,32 @@ def check_all_kept(survey: Survey, runs: Sequence[str], accepted: AcceptedLoss) 
     )
 
 
-def _refusals(survey: Survey, runs: Sequence[str], accepted: AcceptedLoss) -> dict[str, Refused]:
-    found = {}
+def describe_losses(survey: Survey, runs: Sequence[str]) -> list[str]:
+    """Return a line for each loss that needs `--accept-loss`. One value covers all runs, so the operator has to see each."""
+    lines = []
+    for run in runs:
+        found, losses = ahead_of_serving(survey, run), []
+        if found.count:
+            losses.append(
+                _("{location} is {details} ahead of the live cluster", location=found.where, details=found.told)
+            )
+        if found.v2_hosts:
+            hosts = ", ".join(found.v2_hosts)
+            losses.append(_("the backups on {hosts} hold the last copy of the v2 keys", hosts=hosts))
+        if found.unknown:
+            losses.append(_("the loss is unknown ({unknown})", unknown=joined("; ", found.unknown)))
+        lines += [_("run {run}: {error}", run=run, error=loss) for loss in losses]
+    return lines
+
+
+def _refusals(survey: Survey, runs: Sequence[str], accepted: AcceptedLoss) -> list[str]:
+    refused = []
     for run in runs:
         try:
             check_kept(survey, run, accepted)
-        except Refused as error:
-            found[run] = error
-    return found
+        except Refused:
+            refused.append(run)
+    return refused
 
 
 def check_kept(survey: Survey, run: str, accepted: AcceptedLoss) -> None:

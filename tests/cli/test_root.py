@@ -8,6 +8,7 @@ import pty
 import re
 import subprocess
 import sys
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -16,6 +17,7 @@ from fleetrecover import __version__
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
 from fleetrecover.cli.subcommands.init import not_reached
+from fleetrecover.cluster.lineage import BackupLead
 from fleetrecover.errors import HostKeyProblem, LoginFailed, OutcomeUnknown, RemoteError, Unreachable
 from fleetrecover.facts import NodeFacts, Problem
 from fleetrecover.model import Host
@@ -231,3 +233,22 @@ def test_a_dry_run_with_json_prints_the_commands_usual_document(capsys):
         assert root.run(["clean", "--finished", "--dry-run", "--json"]) == 0
         [clean] = json.loads(capsys.readouterr().out)["runs"]
     assert (undo["outcome"], clean["outcome"], undo["nodes"]) == ("dry-run", "dry-run", ["n1", "n2", "n3"])
+
+
+def test_clean_finished_shows_the_loss_of_each_run_that_one_accept_loss_covers(monkeypatch):
+    survey = recovered(lost()).survey()
+    nodes = [
+        replace(node, keeps=(*node.keeps, *(replace(each, run="r9") for each in node.keeps))) for node in survey.nodes
+    ]
+
+    def lead(_survey, run, *, originals_only=False):
+        if originals_only:
+            return BackupLead()
+        return BackupLead(40, where="discarded on n2") if run == "r9" else BackupLead(10**12, where="withdrawn on n1")
+
+    monkeypatch.setattr("fleetrecover.planning.clean.ahead_of_serving", lead)
+    for options, code in (((), 20), (("--accept-loss", str(10**12)), 0)):
+        said = say(Situation(replace(survey, nodes=tuple(nodes))), ["clean", "--finished", "--dry-run", *options])
+        screen = " ".join(said.text.split())
+        assert said.code == code, screen
+        assert "run r9: discarded on n2 is 40 revisions ahead" in screen and f"{10**12} revisions ahead" in screen

@@ -335,6 +335,10 @@ def test_cleaning_several_runs_is_refused_beforehand_with_a_value_that_covers_th
         check_all_kept(survey, (RUN, "r9"), AcceptedLoss(15))
     assert (told.value.hint or "").endswith("fleetrecover clean --finished --accept-loss 31,unknown`")
     check_all_kept(survey, (RUN, "r9"), AcceptedLoss(31, unknown=True))
+    with pytest.raises(
+        Refused, match=rf"run {RUN}: .* 15 revisions ahead.*run r9: .* 31 revisions.*run r9: .*not a WAL"
+    ):
+        check_all_kept(survey, (RUN, "r9"), AcceptedLoss())
 
 
 def test_clean_does_not_advise_to_restore_what_an_undo_took_out() -> None:

@@ -99,8 +99,8 @@ def clean(
     wanted = _one(run, "" if finished else None, "--finished")
     accepted = _accepted(accept_loss)
     with open_fleet() as (fleet, transport):
-        runs = [wanted] if wanted else _closed(fleet, transport, accepted)
-        env = _means(fleet, transport, yes, of=runs, dry_run=dry_run, as_list=not wanted)
+        runs, losses = ([wanted], []) if wanted else _closed(fleet, transport, accepted)
+        env = _means(fleet, transport, yes, of=runs, dry_run=dry_run, as_list=not wanted, losses=losses)
         done: list[Any] = []
         for each in runs:
             with _after(done, each):
@@ -138,24 +138,25 @@ def _one(run: str | None, instead: str | None, option: str) -> str:
     return run if run is not None else instead or ""
 
 
-def _closed(fleet: Any, transport: Any, accepted: Any) -> list[str]:
-    """Return the closed runs. Raises Refused before any is offered if one of several has a loss that was not accepted."""
+def _closed(fleet: Any, transport: Any, accepted: Any) -> tuple[list[str], list[str]]:
+    """Return the closed runs and, if there are several, their accepted losses. Raises Refused for any other loss."""
     from fleetrecover.cluster.runs import closed_runs
     from fleetrecover.diagnosis.advice import refuse_without_rights
     from fleetrecover.flows._lost_writes import naming_lost_keys
-    from fleetrecover.planning.clean import check_all_kept
+    from fleetrecover.planning.clean import check_all_kept, describe_losses
     from fleetrecover.survey.collect import take_survey
     from fleetrecover.survey.kept_data import look_at_kept
 
     survey = take_survey(fleet, transport)
     refuse_without_rights(survey.nodes, _("nothing was removed"))
     runs = _in_cleaning_order(survey, closed_runs(survey))
-    if len(runs) > 1 and survey.healthy:
-        for run in runs:
-            survey = look_at_kept(survey, transport, run)
-        with naming_lost_keys(survey, transport, runs):
-            check_all_kept(survey, runs, accepted)
-    return runs
+    if len(runs) < 2 or not survey.healthy:
+        return runs, []
+    for run in runs:
+        survey = look_at_kept(survey, transport, run)
+    with naming_lost_keys(survey, transport, runs):
+        check_all_kept(survey, runs, accepted)
+    return runs, describe_losses(survey, runs)
 
 
 @app.command()
@@ -202,9 +203,16 @@ def _accepted(argument: str | None) -> Any:
 
 
 def _means(
-    fleet: Any, transport: Any, yes: str | None, of: Sequence[str] = (), *, dry_run: bool = False, as_list: bool = False
+    fleet: Any,
+    transport: Any,
+    yes: str | None,
+    of: Sequence[str] = (),
+    *,
+    dry_run: bool = False,
+    as_list: bool = False,
+    losses: Sequence[str] = (),
 ) -> Any:
-    """Return the environment of undo or clean. One prompt confirms all runs in `of`, so it lists all their backups.
+    """Return the environment of undo or clean. One prompt confirms all runs in `of`, so it lists their backups and `losses`.
 
     A dry run ends the command in place of that prompt. `as_list` selects the JSON document of `clean --finished`.
     """
@@ -221,7 +229,7 @@ def _means(
         plans = [plan, *(to_remove(survey, run) for run in later)]
         out = settings.out if dry_run and not settings.json else settings.err
         if of:
-            _show_clean(out, survey, plans)
+            _show_clean(out, survey, plans, losses)
         else:
             _show_undo(out, survey, plan)
         if dry_run:
@@ -265,8 +273,8 @@ def _show_undo(out: Any, survey: Any, plan: Any) -> None:
     fitting(out, show, iter(()) if settings.verbose else iter((Cut(steps=True),)))
 
 
-def _show_clean(out: Any, survey: Any, plans: Sequence[Any]) -> None:
-    """Print each run whose backups would be deleted, then their total size."""
+def _show_clean(out: Any, survey: Any, plans: Sequence[Any], losses: Sequence[str]) -> None:
+    """Print each run whose backups would be deleted, then the accepted losses and the total size."""
     from fleetrecover.report.console import print_stages
     from fleetrecover.report.tables import prose
 
@@ -284,6 +292,8 @@ def _show_clean(out: Any, survey: Any, plans: Sequence[Any]) -> None:
             print_stages(out, plan.stages, commands_of=survey.fleet)
     for note in dict.fromkeys(note for plan in plans for note in plan.notes):
         prose(out, _("Note: {note}", note=note))
+    for loss in losses:
+        prose(out, _("WARNING: {warning}", warning=loss), style="bold red")
     each = joined(", ", (_("{size:,.1f} MB on {name}", size=size / 1e6, name=name) for name, size in total.items()))
     sizes = formatted("{:,.1f} MB ({})", total.total() / 1e6, each)
     prose(out, _("This frees {sizes}. It cannot be undone.", sizes=sizes), then="  ")
