@@ -199,7 +199,9 @@ def kubeadm_prepare_join() -> str:
     """Have kubeadm upload the control plane's certificates, and print their key and a join command with a new token."""
     # Without a configuration, this phase looks up the latest release, and fails on a host without a default route.
     upload = "kubeadm config print init-defaults | kubeadm init phase upload-certs --upload-certs --config /dev/stdin"
-    return _all(upload, "kubeadm token create --print-join-command")
+    # Given admin.conf's default path, a kubeadm with kubernetes#138449 calls that configuration's placeholder, 1.2.3.4.
+    # Under any other spelling, every version calls the server in the file, as `token create` does.
+    return _all(f"{upload} --kubeconfig /etc/kubernetes/./admin.conf", "kubeadm token create --print-join-command")
 
 
 def kubeadm_join_options(address: str) -> str:

@@ -1,5 +1,6 @@
 """What the screens say about the installers' own ways back, and which hosts are left to them."""
 
+import posixpath
 import re
 from dataclasses import replace
 
@@ -123,6 +124,8 @@ def test_a_reinstalled_kubeadm_host_is_left_to_kubeadm_join():
     seen = of_kubeadm(serving(is_control_plane=True), blank(2, launcher=Launcher("kubelet", "failing")), off(3))
     screen = last_screen(seen, unable=["etcd2"])
     assert "upload-certs --upload-certs" in screen and "kubeadm token create --print-join-command" in screen
+    [kubeconfig] = re.findall(r"upload-certs [^&]*--kubeconfig ([\w/.]+)", screen)
+    assert posixpath.normpath(kubeconfig) == "/etc/kubernetes/admin.conf" != kubeconfig, "or kubeadm calls 1.2.3.4"
     assert "--control-plane --certificate-key KEY --apiserver-advertise-address 10.0.0.2" in screen
     assert "fix that error" not in screen
 
