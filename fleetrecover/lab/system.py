@@ -8,7 +8,6 @@ from __future__ import annotations
 import contextlib
 import os
 import platform
-import select
 import shutil
 import signal
 import subprocess
@@ -194,32 +193,28 @@ def marked_processes(start: str) -> list[int]:
 
 def kill_and_wait(pids: Iterable[int], timeout: float = 30.0) -> None:
     """SIGKILL all of them in one go, then wait until the last has gone (a namespace's first process goes last)."""
-    handles = [handle for pid in pids if (handle := _pid_handle(pid)) is not None]
-    try:
-        for handle in handles:
-            _signal(handle)
-        end = time.monotonic() + timeout
-        for handle in handles:
-            ready, __, __ = select.select([handle], [], [], max(0.0, end - time.monotonic()))
-            if not ready:
+    # Not with pidfds: the Python builds of conda and uv lack them.
+    started = {pid: start for pid in pids if (start := _start_time(pid)) is not None}
+    for pid in started:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGKILL)
+    end = time.monotonic() + timeout
+    for pid, start in started.items():
+        while _start_time(pid) == start:  # a new process with that id has another
+            if time.monotonic() > end:
                 raise LabError(_("a killed process was still running after {timeout:g} s", timeout=timeout))
-    finally:
-        for handle in handles:
-            os.close(handle)
+            time.sleep(0.005)
 
 
-def _pid_handle(pid: int) -> int | None:
+def _start_time(pid: int) -> int | None:
+    """When a process started, in clock ticks since the boot; None once all its threads have exited."""
     try:
-        return os.pidfd_open(pid)
-    except ProcessLookupError:
+        stat = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()
+    except (FileNotFoundError, ProcessLookupError):
         return None
-
-
-def _signal(handle: int) -> None:
-    try:
-        signal.pidfd_send_signal(handle, signal.SIGKILL)
-    except ProcessLookupError:
-        return
+    state, threads, start = stat[0], int(stat[17]), int(stat[19])
+    # The main thread is a zombie while the others still hold files and ports.
+    return None if state in (b"Z", b"X") and threads <= 1 else start
 
 
 def process_name(pid: int) -> str:

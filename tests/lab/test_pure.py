@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import ipaddress
+import os
+import signal
 import stat
 import subprocess
 import threading
@@ -31,6 +33,7 @@ from fleetrecover.lab import (
     packages,
     pki,
     rke,
+    system,
     systemd,
 )
 from fleetrecover.lab.layout import LabState
@@ -368,3 +371,12 @@ def test_a_directory_is_emptied_though_an_etcd_writes_there(tmp_path: Path) -> N
     finally:
         ended.set()
         writer.join()
+
+
+def test_processes_are_killed_and_awaited_on_a_python_without_pidfds(monkeypatch):
+    monkeypatch.delattr(os, "pidfd_open", raising=False)
+    monkeypatch.delattr(signal, "pidfd_send_signal", raising=False)
+    with subprocess.Popen(["true"]) as gone, subprocess.Popen(["cat"], stdin=subprocess.PIPE) as running:
+        gone.wait()
+        system.kill_and_wait([gone.pid, running.pid])
+        assert running.poll() == -signal.SIGKILL
