@@ -106,7 +106,8 @@ def compared(
     for write, now in stored:
         key = write.key
         if write.deleted:
-            if now is not None and now.created <= revision:
+            # A deletion has no lease of its own. If the key has one, that was its end, and its owner still holds it here.
+            if now is not None and now.created <= revision and not now.lease:
                 deleted.append(key)
         elif now is None and write.created > revision and history.get(key, revision) is None:
             missing.append(key)

@@ -73,6 +73,14 @@ def test_only_keys_that_the_survivor_never_had_are_missing():
     assert (found.gone, found.present) == ((b"/gone", b"/made-again"), (b"/back",))
 
 
+@pytest.mark.parametrize(("lease", "deleted"), [(7, ()), (0, (b"/lock",))])
+def test_the_end_of_a_key_that_has_a_lease_in_the_cluster_is_no_lost_deletion(lease, deleted):
+    revoke = bytes_field(9, varint_field(1, 7))
+    __, history = logged(GRANT, leased("/lock"), revoke)
+    stored = [(write, StoredKey(b"", 1, 2, created=2, lease=lease)) for write in last_writes(history, 2).values()]
+    assert compared(LOST, history, 2, stored).deleted == deleted
+
+
 def test_a_key_that_the_cluster_has_deleted_since_is_not_missing():
     wal, __ = logged(delete("/early"), delete("/a"), delete("/b/", "/b0"), leased("/c"), put("/d"))
     lost = replace(LOST, missing=(b"/a", b"/b/1", b"/c", b"/d", b"/early"))
