@@ -290,8 +290,7 @@ def _same(agreed: u.UndoPlan, fresh: u.UndoPlan) -> bool:
     """Return whether the fresh plan is still the one that was confirmed."""
     more = (fresh.written_since or 0) > (agreed.written_since or 0) + SLACK
     known = fresh.written_since is not None or agreed.written_since is None
-    same_scope = (fresh.nodes, fresh.later) == (agreed.nodes, agreed.later)
-    return same_scope and set(fresh.held_back) == set(agreed.held_back) and known and not more
+    return fresh.nodes == agreed.nodes and set(fresh.held_back) == set(agreed.held_back) and known and not more
 
 
 def _if_gone(silent: Sequence[str]) -> str:

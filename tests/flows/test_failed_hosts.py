@@ -129,6 +129,14 @@ def test_undo_last_leaves_the_command_before_the_last(rebuilt):
     assert not any(world.host("n1").kept[run].undone for run in (first, second))
 
 
+def test_the_rebuild_is_undone_alone_once_the_first_run_has_been_cleaned(rebuilt):
+    world, __, first, second = rebuilt
+    for host in world.hosts:
+        host.kept.pop(first, None)
+    report, [plan] = undo_with_prompts(world, LAST)
+    assert report.run == second and any("will lose quorum" in warning for warning in plan.warnings)
+
+
 def test_a_refusal_of_the_first_run_comes_before_its_rebuild_is_undone(rebuilt, monkeypatch):
     world, __, first, second = rebuilt
     monkeypatch.setattr("fleetrecover.planning.undo.left_behind", lambda _survey, run: HIDES if run == first else {})

@@ -75,6 +75,15 @@ def test_a_namespace_gets_the_step_for_a_finalizer_only_if_the_held_object_can_c
     assert ("widgets.lab.test/shop/main" in row.caution) != is_in_reach
 
 
+def test_a_namespace_whose_deletion_began_before_the_history_gets_no_step_for_a_finalizer():
+    shop = Shop("Retain")
+    shop.put(WIDGET, finalizer="lab.test/cleanup")
+    shop.history.first = shop.put("namespaces/shop", terminating=True)
+    shop.put(WIDGET, finalizer="lab.test/cleanup", terminating=True)
+    [row] = terminating(shop.history)
+    assert not row.steps and "namespaces/shop began before" in row.caution
+
+
 def test_the_step_for_a_finalizer_names_its_cost_before_its_command():
     shop = Shop()
     shop.put(WIDGET, finalizer="lab.test/cleanup")
