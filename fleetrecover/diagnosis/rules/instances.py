@@ -26,7 +26,7 @@ from fleetrecover.cluster.obstacles import current_error
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import runs_of
 from fleetrecover.cluster.supervisors import recreated_by_unit
-from fleetrecover.commands.shell import join
+from fleetrecover.commands.shell import join, quote
 from fleetrecover.diagnosis.advice import engine_advice, no_container, to_copy_out
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity, type_of
 from fleetrecover.diagnosis.rules._mounts import hidden_data_findings
@@ -100,7 +100,7 @@ def launcher_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     masked = launcher.state == "masked"
     runs_pods = kind_of(survey.fleet, node.host) == "static-pod" and launcher.unit in ENGINE_UNITS["static-pod"]
     start = OnHost(survey.fleet, node.host, manual.start_unit(launcher.unit, masked=masked, with_kubelet=runs_pods))
-    status = OnHost(survey.fleet, node.host, join(("systemctl", "status", launcher.unit)))
+    status = OnHost(survey.fleet, node.host, f"systemctl status {quote(launcher.unit)}")
     error = launcher.error or _("see `{command}`", command=status)
     yield (_LAUNCHER_MASKED if masked else _LAUNCHER_FAILS).on(node.name, unit=launcher.unit, error=error, start=start)
 
