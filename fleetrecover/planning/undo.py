@@ -304,6 +304,7 @@ def _plan_one(now: Survey, survey: Survey, run: str, states: Mapping[str, Restor
         serving=bool(now.healthy),
         silent=silent_hosts(survey),
         lost_objects=None,
+        later=(),
         **left_behind(survey, run),
     )
 
