@@ -17,6 +17,7 @@ from fleetrecover.cluster.deletions import Deletion, Scope
 from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.object_lookup import ObjectVersion
 from fleetrecover.cluster.objects import DERIVED, NAMESPACES, WORKLOADS, kind_of
+from fleetrecover.commands.shell import quote
 from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.diagnosis.terminating import Terminating
 from fleetrecover.language import _, counted, formatted, joined
@@ -156,8 +157,11 @@ def _print_terminating(out: Console, history: OpenHistory, begun: Sequence[Termi
     for each in begun:
         text = _("{name} waits for {others}", name=key_name(each.key), others=_some(each.waits_for, whole=whole))
         _print_row(out, history, each.before, text)
+        if each.caution:
+            prose(out, each.caution, first=INDENT, then=INDENT)
         _print_steps(out, each.steps)
-    prose(out, _("Once such an object is gone, `fleetrecover history` prints the command that brings it back."))
+    if not any(each.caution for each in begun):
+        prose(out, _("Once such an object is gone, `fleetrecover history` prints the command that brings it back."))
     out.print()
 
 
@@ -208,7 +212,8 @@ def _print_offer(out: Console, history: OpenHistory, listing: Listing, scope: Sc
         print_labelled(out, _("Choose"), [listing.undecided + ".", how])
     if history.snapshot:
         restore = _(
-            "`snapshot restore {name} --at REVISION` takes the whole cluster back to a row.", name=history.snapshot
+            "`snapshot restore {name} --at REVISION` takes the whole cluster back to a row.",
+            name=quote(history.snapshot),
         )
     else:
         restore = _(
@@ -369,7 +374,7 @@ def history_document(
             }
             for each in begun
         ],
-        "cautions": list(filter(None, (history.failure, history.clock_warning))),
+        "cautions": list(filter(None, (history.failure, history.clock_warning, *(each.caution for each in begun)))),
         "next": str(listing.command) if listing.command else None,
     }
     if overwrites is not None:

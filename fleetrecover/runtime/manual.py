@@ -89,7 +89,7 @@ def stand_in_for_rancher(hand: ManualCommands, cli: str, rancher: Container, nam
 
 def back_to_rancher(hand: ManualCommands, name: str, rancher: str) -> str:
     """Remove the etcd that has stood in for Rancher's, and start Rancher."""
-    return _all(hand.stop(name), hand.remove(name), hand.start(quote(rancher)))
+    return _all(hand.stop(name), hand.remove(name), hand.start(rancher))
 
 
 def move_data(data: DataDir | None, suffix: str, *, after: str = "") -> str:
@@ -209,7 +209,9 @@ def kubeadm_prepare_join() -> str:
     """Have kubeadm upload the control plane's certificates, and print their key and a join command with a new token."""
     # Without a configuration, this phase looks up the latest release, and fails on a host without a default route.
     upload = "kubeadm config print init-defaults | kubeadm init phase upload-certs --upload-certs --config /dev/stdin"
-    return _all(upload, "kubeadm token create --print-join-command")
+    # Given admin.conf's default path, a kubeadm with kubernetes#138449 calls that configuration's placeholder, 1.2.3.4.
+    # Under any other spelling, every version calls the server in the file, as `token create` does.
+    return _all(f"{upload} --kubeconfig /etc/kubernetes/./admin.conf", "kubeadm token create --print-join-command")
 
 
 def kubeadm_join_options(address: str) -> str:
