@@ -45,6 +45,8 @@ class FleetRecoverError(Exception):
     """The base of all errors. `code` is the process's exit code."""
 
     code = 1
+    needs_etcd_user = False
+    """Whether the command could go on as an etcd user with the root role."""
 
     def __init__(self, message: str, *, hint: str | None = None) -> None:
         super().__init__(message)

@@ -7,7 +7,9 @@ import re
 import select
 import signal
 import struct
+import sys
 import termios
+import traceback
 from contextlib import suppress
 from dataclasses import dataclass
 
@@ -49,14 +51,31 @@ class Session:
         return "\n".join(line.rstrip() for line in screen.display).rstrip().splitlines()
 
 
+def _call(function, env):
+    os.environ.clear()
+    os.environ.update(env)
+    # Standard input is a copy, because GNU readline would take over the real one.
+    sys.stdin, sys.stdout, sys.stderr = os.fdopen(os.dup(0)), os.fdopen(1, "w", 1), os.fdopen(2, "w", 1)
+    try:
+        return function()
+    except Exception:
+        traceback.print_exc()
+        return 1
+
+
 def on_terminal(argv, answers, *, env, cwd, meanwhile=lambda: None):
-    """Run a program at 80 x 24. `answers` maps the pattern of a question to the keys to type, or a function for them."""
+    """Run a program at 80 x 24. `answers` maps the pattern of a question to the keys to type, or a function for them.
+
+    `argv` may be a function that returns the exit code. It runs in a copy of this process.
+    """
     pid, terminal = pty.fork()
     if not pid:
         try:
             fcntl.ioctl(0, termios.TIOCSWINSZ, struct.pack("HHHH", 24, 80, 0, 0))
             signal.signal(signal.SIGINT, signal.SIG_DFL)
             os.chdir(cwd)
+            if callable(argv):
+                os._exit(_call(argv, env))
             os.execvpe(argv[0], argv, env)
         finally:
             os._exit(127)

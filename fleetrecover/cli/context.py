@@ -6,7 +6,7 @@ import os
 import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 import typer
 
 from fleetrecover.cli._questions import is_confirmed, unless_the_name
-from fleetrecover.errors import Refused
+from fleetrecover.errors import Degraded, Refused, RemoteError, Undetermined
 from fleetrecover.language import _, counted
 from fleetrecover.report.events import LinedEvents, Lines
 from fleetrecover.report.waits import PatientTransport, Waits
@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from fleetrecover.model import Fleet, Transport
     from fleetrecover.planning.plan import Plan
     from fleetrecover.remote.credentials import Credentials
+    from fleetrecover.remote.etcd_login import LoginTransport
     from fleetrecover.survey.reader import ReadCache
     from fleetrecover.util.moments import Moment
 
@@ -66,6 +67,14 @@ class GlobalOptions:
     """Set by `fab --dry`: the command ends where it would ask for confirmation."""
     trace_file: Path | None = field(default=None, kw_only=True)
     trace: Lines = field(default_factory=lambda: Lines(say), kw_only=True)
+    words: Sequence[str] = field(default=(), kw_only=True)
+    """The command line that is running."""
+    invoke: Callable[[Sequence[str]], int] | None = field(default=None, kw_only=True)
+    """Runs another command line with the same global options. None if a program has called the command's function."""
+    connection: tuple[Fleet, Transport] | None = field(default=None, kw_only=True)
+    """What `open_fleet` has open. A command that is invoked meanwhile shares it, so that nobody logs in twice."""
+    etcd_login: LoginTransport | None = field(default=None, kw_only=True)
+    """The transport that takes etcd's password, as long as the command may ask for that and start over."""
     _consoles: dict[bool, Any] = field(default_factory=dict)
 
     @cached_property
@@ -143,12 +152,58 @@ def open_fleet(only: str | None = None) -> Iterator[tuple[Fleet, Transport]]:
     """Load the inventory, print which hosts are queried, and yield it with its transport. `only` selects one host."""
     from fleetrecover.inventory.loader import load_fleet
 
+    if settings.connection is not None:
+        with _starting_over_with_etcd_password():
+            yield settings.connection
+        return
     fleet = load_fleet(settings.inventory)
     names = [host.name for host in fleet.hosts if only in (None, host.name)]
     if names:
         say_wait(_("querying {nodes}: {names} …", nodes=counted(len(names), "node"), names=", ".join(names)))
     with connected(fleet, names) as transport:
-        yield fleet, transport
+        settings.connection = fleet, transport
+        try:
+            with _starting_over_with_etcd_password():
+                yield fleet, transport
+        finally:
+            settings.connection = settings.etcd_login = None
+
+
+class _StartOver(Exception):  # noqa: N818 - it is no error
+    """The operator has given etcd's password, so the command must query the nodes again."""
+
+
+def ask_etcd_password() -> None:
+    """Ask once for the password of etcd's root, and start the command over. Return if there is no terminal or no answer."""
+    from fleetrecover.remote.etcd_login import password_question
+
+    login, settings.etcd_login = settings.etcd_login, None
+    prompt = settings.credentials.prompt
+    if login is None or prompt is None or settings.connection is None or settings.invoke is None:
+        return
+    say(_("etcd's authentication is on."))
+    password = prompt(password_question("root"), False)
+    if not password:
+        return
+    login.log_in("root", password)
+    fleet, transport = settings.connection
+    settings.connection = replace(fleet, etcd=replace(fleet.etcd, user="root")), transport
+    raise _StartOver
+
+
+@contextmanager
+def _starting_over_with_etcd_password() -> Iterator[None]:
+    """Ask for etcd's password if the command is refused for lack of it. Once it is given, run the command again."""
+    try:
+        try:
+            yield
+        except (Degraded, Refused, RemoteError, Undetermined) as error:
+            if error.needs_etcd_user or (settings.etcd_login is not None and settings.etcd_login.was_denied):
+                ask_etcd_password()
+            raise
+    except _StartOver:
+        assert settings.invoke is not None
+        raise typer.Exit(settings.invoke(settings.words)) from None
 
 
 @contextmanager
@@ -176,6 +231,11 @@ def transport_to(fleet: Fleet, credentials: Credentials, asked: Sequence[str] = 
 
     hosts = [host for host in fleet.hosts if host.name in asked]
     transport = open_transport(fleet, hosts, credentials, settings.waits.connection_waits)
+    if not fleet.etcd.user:
+        from fleetrecover.remote.etcd_login import LoginTransport  # imported while the hosts respond
+
+        # It goes below the trace, which must never see a password.
+        transport = settings.etcd_login = LoginTransport(transport)
     if not settings.trace.heard:
         return transport
     from fleetrecover.report.trace import TracedTransport
@@ -203,6 +263,7 @@ def environment(
         command=command,
         memory=memory or ReadCache(),
         unasked=yes is not None,
+        ask_etcd_password=ask_etcd_password,
     )
 
 
@@ -240,6 +301,7 @@ def confirmer(fleet: Fleet, yes: str | None) -> Any:
 
 def ask(cluster: str, yes: str | None) -> None:
     """Raise Refused unless the cluster's name was given. A dry run ends here, with exit code 0."""
+    settings.etcd_login = None  # a command that was confirmed or cancelled must not start over
     if settings.dry_run:  # no node is locked or changed before this question, and --yes must not answer it
         say(_("Dry run: nothing was changed."))
         raise typer.Exit(0)

@@ -92,6 +92,8 @@ def options(
 
     These options can go before or after any command. Results go to stdout, progress to stderr.
     """
+    if settings.connection is not None:  # a command that another has invoked keeps that one's options
+        return
     settings.inventory, settings.json, settings.verbose, settings.no_color = inventory, as_json, verbose, no_color
     if lang not in (None, *LANGUAGES):
         raise UsageError(
@@ -186,7 +188,7 @@ def run(argv: Sequence[str]) -> int:
         from fleetrecover.cli.help import install_help_formatter
 
         install_help_formatter()
-    settings.command = command_of(words)
+    settings.invoke = _invoke
     with listening(settings.waits) as heard:
         code = _run(words, heard)
     for lines in (settings.lines, settings.trace):
@@ -195,10 +197,15 @@ def run(argv: Sequence[str]) -> int:
     return code
 
 
+def _invoke(words: Sequence[str]) -> int:
+    settings.words, settings.command = words, command_of(words)
+    code = app(list(words), standalone_mode=False, prog_name="fleetrecover")
+    return code if isinstance(code, int) else 0
+
+
 def _run(words: Sequence[str], heard: Interruption) -> int:
     try:
-        code = app(list(words), standalone_mode=False, prog_name="fleetrecover")
-        return code if isinstance(code, int) else 0
+        return _invoke(words)
     except Interrupted:
         return fail(heard.error(settings.command))
     except (KeyboardInterrupt, typer.Abort):  # before any command started

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
+from fleetrecover.commands.etcdctl import is_denial
+from fleetrecover.facts import NodeFacts
 from fleetrecover.language import _
 from fleetrecover.model import Fleet
 
@@ -22,3 +24,10 @@ def missing_rights(fleet: Fleet, admins: Collection[str], users: Mapping[str, st
     if denied and len(denied) < len(users):
         return _("the client certificate on {hosts} is not that of a user with the root role", hosts=", ".join(denied))
     return _("no user was given")
+
+
+def has_denied_access(node: NodeFacts) -> bool:
+    """Return whether the node's etcd has denied a read. Recent versions deny the request for their status too."""
+    if node.status is not None:
+        return is_denial(node.status.problem or "")
+    return node.status_problem is not None and is_denial(node.status_problem.message)

@@ -57,6 +57,12 @@ LOGIN = "_etcd_login"
 DENIED = ("permission denied", "user name is empty", "user not found", "user name not found")
 """etcd's errors for a client without the required role, without any identity, or with an unknown CN."""
 
+
+def is_denial(error_text: str) -> bool:
+    """Return whether etcd's authentication has denied a request. A file or a socket can say "permission denied" too."""
+    return any(f"{source}: {text}" in error_text for source in ("etcdserver", "auth") for text in DENIED)
+
+
 WRONG_PASSWORD = "authentication failed, invalid user ID or password"
 
 LEADERLESS = 3

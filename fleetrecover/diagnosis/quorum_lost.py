@@ -40,7 +40,7 @@ from fleetrecover.diagnosis.rules.elections import (
 from fleetrecover.diagnosis.rules.histories import DIVERGED, two_histories
 from fleetrecover.diagnosis.rules.hosts import obstacle, survivor_obstacle
 from fleetrecover.diagnosis.rules.instances import CRASH_LOOP, runtime_finding
-from fleetrecover.diagnosis.rules.members import leader_finding, misplaced_finding
+from fleetrecover.diagnosis.rules.members import denial_finding, leader_finding, misplaced_finding
 from fleetrecover.diagnosis.rules.reachability import (
     NO_SURVIVOR,
     unaccounted_finding,
@@ -127,7 +127,7 @@ def _if_a_leader_is_reported(outage: _Outage) -> Diagnosis | None:
     leader = leader_finding(outage.survey, outage.members)
     if leader is None:
         return None
-    return outage.blocked_by(_stalled_finding(outage.survey.nodes) or leader)
+    return outage.blocked_by(denial_finding(outage.survey) or _stalled_finding(outage.survey.nodes) or leader)
 
 
 def _if_certificates_expired(outage: _Outage) -> Diagnosis | None:
@@ -212,7 +212,7 @@ def _if_a_quorum_may_serve(outage: _Outage, choice: Choice | NoChoice) -> Diagno
     need_only_restart = all(name in ready and survey.node(name).runs_with_old_ca for name in unqueried)
     if need_only_restart and can_elect(survey, outage.members, ready):
         return None
-    return outage.blocked_by(unresponsive_finding(survey, unqueried), choice)
+    return outage.blocked_by(denial_finding(survey) or unresponsive_finding(survey, unqueried), choice)
 
 
 def _without_candidate(outage: _Outage, choice: NoChoice) -> Diagnosis:

@@ -12,6 +12,7 @@ from fleetrecover import __version__
 from fleetrecover.apply.events import Events
 from fleetrecover.checks.kubernetes import with_kubernetes
 from fleetrecover.cluster._disks import with_disks_given_up
+from fleetrecover.cluster.authentication import has_denied_access
 from fleetrecover.cluster.certificates import files_missing
 from fleetrecover.cluster.declared_dead import resolved, ssh_responds
 from fleetrecover.cluster.histories import possibly_ahead
@@ -23,6 +24,7 @@ from fleetrecover.commands import probes
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.kubernetes import judge_kubernetes
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.diagnosis.rules.members import needs_etcd_user
 from fleetrecover.diagnosis.rules.reachability import UNACCOUNTED, refuse_living_dead
 from fleetrecover.errors import InputError, Refused, Undetermined
 from fleetrecover.facts import NodeFacts, Survey, WorkDir
@@ -65,7 +67,7 @@ class RecoverEnvironment:
     """The dependencies of a recovery.
 
     `confirm` raises unless the operator agrees, and `unasked` means that it does not prompt. `memory` caches reads
-    between surveys.
+    between surveys. `ask_etcd_password` is called if etcd needs a user, and raises to start over as that user.
     """
 
     fleet: Fleet
@@ -78,6 +80,7 @@ class RecoverEnvironment:
     memory: ReadCache = field(default_factory=ReadCache)
     unasked: bool = False
     links: dict[str, Link] = field(default_factory=dict)  # by survivor; measured once, so that the plan stays the same
+    ask_etcd_password: Callable[[], None] = field(default=lambda: None, kw_only=True)
 
 
 def look(
@@ -87,6 +90,8 @@ def look(
     survey, wish = survey_for(means.fleet, means.transport, wish, means.sleep, means.memory)
     with unless_held(means, survey):
         diagnosis = diagnose(survey, wish)
+        if needs_etcd_user(diagnosis.findings):
+            means.ask_etcd_password()
         if run is None:
             diagnosis = with_lost_keys(survey, means.transport, with_snapshots(means, survey, diagnosis))
         try:
@@ -220,7 +225,9 @@ def settled_survey(
     timeout = election_timeout(survey)
     for pause in (timeout, timeout + 1.0):
         before = possibly_ahead(survey)
-        if not followers(survey) and not before and not leader_just_stopped(survey):
+        # A member that denies the read gives the same answer after any wait.
+        may_lose_leader = any(not has_denied_access(node) for node in followers(survey))
+        if not may_lose_leader and not before and not leader_just_stopped(survey):
             break
         sleep(pause)
         survey = replace(take_survey(fleet, transport, memory=memory), decided=before)

@@ -204,7 +204,9 @@ class RestorePlanner:
             message = _(
                 "the snapshot has etcd's authentication enabled, and {problem}; nothing was changed", problem=problem
             )
-            raise Refused(message, hint=AUTH_ENABLED.advice)
+            refusal = Refused(message, hint=AUTH_ENABLED.advice)
+            refusal.needs_etcd_user = True
+            raise refusal
 
     def states(self, survey: Survey, run: str) -> dict[str, RestoreState]:
         """Return how far the run has come on each accessible host."""

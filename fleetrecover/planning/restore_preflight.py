@@ -8,7 +8,7 @@ from fleetrecover.cluster.histories import ahead_of_cluster
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.versions import is_supported
 from fleetrecover.diagnosis.rules.histories import ahead_of_cluster_finding
-from fleetrecover.diagnosis.rules.members import leader_finding
+from fleetrecover.diagnosis.rules.members import denial_finding, leader_finding
 from fleetrecover.diagnosis.rules.reachability import unaccounted_finding, unresponsive_finding
 from fleetrecover.diagnosis.rules.unknown import absent_disk_findings
 from fleetrecover.diagnosis.rules.versions import BY_HAND, SUPPORTED
@@ -68,6 +68,7 @@ def check_accounted(survey: Survey, situation: RestoreInputs) -> None:
     unresponsive = unqueried_quorum(survey, situation.seats)
     may_serve = unresponsive_finding(survey, unresponsive) if unresponsive else leader_finding(survey, situation.seats)
     if may_serve is not None:
+        may_serve = denial_finding(survey) or may_serve
         raise Undetermined(
             _("{message}; nothing was changed", message=may_serve.message),
             hint=_("{advice}; to restore the snapshot anyway: --replace-living", advice=may_serve.advice),

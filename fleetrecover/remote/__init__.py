@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING, Any
 
-from fleetrecover.util._secrets import keep_readable, remember
+from fleetrecover.util._secrets import keep_readable
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -69,7 +69,6 @@ def open_transport(
         from fleetrecover.remote.etcd_login import LoginTransport, read_password  # noqa: PLC0415 - rarely needed
 
         password = read_password(fleet.etcd)  # first, so that its prompt does not mix with one for an SSH key
-        remember(password)
         return LoginTransport(_ssh_transport(fleet, asked, credentials, report), fleet.etcd.user, password)
     return _ssh_transport(fleet, asked, credentials, report)
 

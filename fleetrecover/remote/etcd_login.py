@@ -14,14 +14,20 @@ from dataclasses import replace
 from typing import IO
 
 from fleetrecover import bounds
-from fleetrecover.commands.etcdctl import LOGIN, WRONG_PASSWORD
+from fleetrecover.commands.etcdctl import LOGIN, WRONG_PASSWORD, is_denial
 from fleetrecover.commands.shell import quote
 from fleetrecover.errors import InputError
 from fleetrecover.language import _
 from fleetrecover.model import Command, EtcdSettings, Host, Result, Transport
+from fleetrecover.util._secrets import remember
 from fleetrecover.util.files import read_text
 
 _SOURCES = _("set ETCDCTL_USER=NAME:PASSWORD, or ETCDCTL_PASSWORD, or password_file under [etcd] in the inventory")
+
+
+def password_question(user: str | None) -> str:
+    """Return the prompt for an etcd user's password."""
+    return _("Password of etcd user {user}: ", user=user)
 
 
 def read_password(settings: EtcdSettings) -> str:
@@ -32,7 +38,7 @@ def read_password(settings: EtcdSettings) -> str:
         password = read_text(settings.password_file, bounds.INVENTORY_FILE).rstrip("\r\n")
     elif not password and sys.stdin.isatty():
         try:
-            password = getpass.getpass(_("Password of etcd user {user}: ", user=settings.user))
+            password = getpass.getpass(password_question(settings.user))
         except EOFError:
             password = ""
     if not password:
@@ -45,10 +51,19 @@ def read_password(settings: EtcdSettings) -> str:
 
 
 class LoginTransport:
-    """Wraps a transport, and defines the login for each script that refers to it."""
+    """Wraps a transport, and defines the login for each script that refers to it.
 
-    def __init__(self, inner: Transport, user: str, password: str) -> None:
+    The login may be given later, over the same connections. `was_denied` says whether etcd has asked for one.
+    """
+
+    def __init__(self, inner: Transport, user: str = "", password: str = "") -> None:
         self._inner = inner
+        self.was_denied = False
+        self.log_in(user, password)
+
+    def log_in(self, user: str, password: str) -> None:
+        """Use this login from now on, and keep the password out of all output."""
+        remember(password)
         self._user = user
         self._login = f"{user}:{password}"
 
@@ -64,6 +79,8 @@ class LoginTransport:
 
     def _cleaned(self, host: Host, command: Command, result: Result) -> Result:
         if f"${LOGIN}" not in command.script:
+            if result.stderr and "etcdctl" in command.script and is_denial(result.error_text):
+                self.was_denied = True
             return result
         if WRONG_PASSWORD in result.error_text:
             raise InputError(

@@ -8,6 +8,7 @@ from rich.console import Console
 
 from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.histories import recoveries_that_lost
+from fleetrecover.cluster.authentication import has_denied_access
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
@@ -126,6 +127,8 @@ def print_hosts(out: Console, survey: Survey) -> None:
 def _etcd(survey: Survey, node: NodeFacts) -> str:
     if not node.reachable:
         return UNREACHABLE.get(node.problem.kind if node.problem else "", _("unreachable"))
+    if has_denied_access(node):
+        return _("running, access denied")
     if node.status is not None:
         role = "leader" if node.status.leader else "learner" if node.status.is_learner else "follower"
         return _("running, {role}", role=role) if node.healthy else _("running, no leader")

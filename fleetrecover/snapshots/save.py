@@ -17,7 +17,7 @@ from fleetrecover._compat import keep_old_names
 from fleetrecover.apply.distributions import provide_binaries
 from fleetrecover.apply.events import Events
 from fleetrecover.commands import snapshots as commands
-from fleetrecover.commands.etcdctl import DENIED
+from fleetrecover.commands.etcdctl import is_denial
 from fleetrecover.diagnosis.advice import refuse_without_rights
 from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
 from fleetrecover.errors import (
@@ -252,7 +252,7 @@ def take(fleet: Fleet, transport: Transport, node: NodeFacts, name: str, target:
     if not result.ok:
         why = commands.REFUSALS.get(result.exit_code, "")
         reason = joined("; ", (part for part in (why, result.error_text[-300:]) if part))
-        if any(f"etcdserver: {text}" in result.error_text or f"auth: {text}" in result.error_text for text in DENIED):
+        if is_denial(result.error_text):
             raise Refused(
                 _(
                     "{node}: etcd has authentication enabled, and denied the snapshot; nothing was changed",

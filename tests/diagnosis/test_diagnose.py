@@ -80,6 +80,19 @@ class TestReportedLeader:
         leader = node(1, None, status_problem=MUTE, log_problem=Problem("corrupt", "no space left on device"))
         assert_blocked(diagnose(survey(leader, self.follower(), node(3, None)), RecoverOptions()), "slow")
 
+    @pytest.mark.parametrize(
+        ("error", "code"), [("etcdserver: user name is empty", "auth-enabled"), ("deadline exceeded", "slow")]
+    )
+    def test_only_a_member_that_has_denied_nothing_may_be_stopped(self, error: str, code: str) -> None:
+        """Recent versions deny the request for the status too."""
+        follower = self.follower()
+        follower = replace(follower, status=replace(follower.status, problem=error))
+        found = diagnose(survey(node(1, None), follower, node(3, None)), RecoverOptions())
+        assert_blocked(found, code)
+        without_status = (replace(mute(n), status_problem=Problem("command", error)) for n in (1, 2, 3))
+        for cause in (found.cause, diagnose(survey(*without_status), RecoverOptions()).cause):
+            assert (" stop " in cause.advice, "ETCDCTL_USER" in cause.advice) == (code == "slow", code != "slow")
+
     def test_the_error_of_the_failed_read_is_quoted(self) -> None:
         said = self.follower()
         assert said.status is not None

@@ -15,6 +15,7 @@ from fleetrecover.lab.system import all_pids
 from tests.e2e.snapshots import content, destroy, empty_hosts, restored, saved, wait
 from tests.e2e.tool import Tool
 from tests.snapshots.s3 import serving
+from tests.terminal import on_terminal
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -173,4 +174,20 @@ def test_the_schedule_logs_in_and_a_wrong_password_only_delays_a_recovery(fleet,
     assert (stopped.code, "rejected the password" in stopped.err) == (21, True), stopped.err
     monkeypatch.setenv("ETCDCTL_USER", f"root:{PASSWORD}")
     tool.recover(lab.name)
+    assert_intact(lab, keys)
+
+
+@pytest.mark.parametrize("version", ["3.4.23", "3.6.14"])
+def test_on_a_terminal_each_command_asks_once_for_the_password(fleet, tmp_path, version):
+    """etcd 3.6 denies the request for a member's status too."""
+    lab, tool = fleet(3, version)
+    keys = enable(lab)
+    lab.wipe("etcd3")
+    refused = tool.run("recover", "--yes", lab.name)
+    assert (refused.code in (12, 20), "ETCDCTL_USER" in refused.err, " stop " in refused.err) == (True, True, False)
+    answers = {"Password of etcd user root: ": f"{PASSWORD}\n", "to continue: ": f"{lab.name}\n"}
+    for words in (("recover", "--trace", "trace"), ("clean", "--finished")):
+        done = on_terminal(tool.argv(*words), answers, env=tool.environment, cwd=tmp_path)
+        assert (done.code, done.asked) == (0, tuple(answers))
+        assert PASSWORD not in done.text + (tmp_path / "trace").read_text()
     assert_intact(lab, keys)

@@ -16,7 +16,7 @@ import typer
 from fleetrecover.cli._questions import unless_all_of
 from fleetrecover.cli._source import ClusterName, ClusterSource, Gateway, Group, Instance, Key, Sudo, key_file
 from fleetrecover.cli._written import WrittenInventory, inventory_from, open_fleet_with_cache
-from fleetrecover.cli.context import ask, confirmed, environment, open_fleet, print_json, say, settings
+from fleetrecover.cli.context import ask, ask_etcd_password, confirmed, environment, open_fleet, print_json, say, settings
 from fleetrecover.cli.params import (
     AcceptDamage,
     BaseFile,
@@ -107,7 +107,6 @@ def diagnose(
             )
         raise typer.Exit(diagnose_file(origin, recover_options(dead, survivor, base=base, accept_damage=accept_damage)))
     from fleetrecover.cluster.options import Remedy
-    from fleetrecover.diagnosis.diagnose import diagnose as judge
     from fleetrecover.flows._lost_writes import with_lost_keys
     from fleetrecover.flows.observe import concluded, survey_for
     from fleetrecover.records.documents import diagnosis_document
@@ -118,7 +117,7 @@ def diagnose(
         found, options = survey_for(
             fleet, transport, recover_options(dead, survivor, base=base, accept_damage=accept_damage)
         )
-        diagnosis = concluded(found, judge(found, options), transport, options).diagnosis
+        diagnosis = concluded(found, _diagnosis_of(found, options), transport, options).diagnosis
         diagnosis = with_lost_keys(found, transport, advised(fleet, transport, found, diagnosis))
         trials = tried(found, diagnosis, transport) if trial else []
     if settings.by_hand is not None and diagnosis.cause is not None:
@@ -139,6 +138,17 @@ def diagnose(
         for each in trials:
             _print_trial(each)
     raise typer.Exit(diagnosis.verdict.exit_code)
+
+
+def _diagnosis_of(found: Survey, options: RecoverOptions) -> Diagnosis:
+    """Diagnose a survey. If etcd needs a user, ask for the password first."""
+    from fleetrecover.diagnosis.diagnose import diagnose as judge
+    from fleetrecover.diagnosis.rules.members import needs_etcd_user
+
+    diagnosis = judge(found, options)
+    if needs_etcd_user(diagnosis.findings):
+        ask_etcd_password()
+    return diagnosis
 
 
 @contextmanager
@@ -344,7 +354,8 @@ def recover(
         image=image,
         bump_revision=bump_revision,
     )
-    with nullcontext() if origin is None else inventory_from(replace(source, key=key_file(key))) as written:
+    has_inventory = origin is None or settings.connection is not None  # a command that starts over has written it
+    with nullcontext() if has_inventory else inventory_from(replace(source, key=key_file(key))) as written:
         if dry_run:
             _plan(options, written=written)
         else:
@@ -415,14 +426,13 @@ def _confirm_after_warning(confirm: Confirm, survey: Survey, diagnosis: Diagnosi
 def verify() -> None:
     """Check that the cluster is healthy and has no harmful leftovers (read only). Exit code 0, or diagnose's."""
     from fleetrecover.cluster.options import RecoverOptions
-    from fleetrecover.diagnosis.diagnose import diagnose as judge
     from fleetrecover.flows.observe import concluded, survey_for
     from fleetrecover.records.documents import judgement_document
     from fleetrecover.report.console import print_verified
 
     with open_fleet() as (fleet, transport):
         found, options = survey_for(fleet, transport, RecoverOptions())
-        conclusion = concluded(found, judge(found, options), transport, options)
+        conclusion = concluded(found, _diagnosis_of(found, options), transport, options)
     if settings.json:
         rest = {"cluster": fleet.cluster, "verdict": conclusion.verdict.value, "missing": list(conclusion.missing)}
         print_json(judgement_document(conclusion.judgement) | rest | {"next": conclusion.next})

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
-from fleetrecover.cluster.authentication import missing_rights
+from fleetrecover.cluster.authentication import has_denied_access, missing_rights
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.leaders import followers, leading
 from fleetrecover.cluster.members import ClusterMember, is_following_learner
@@ -36,8 +36,8 @@ AUTH_ENABLED = FindingType(
         "and verification need a user with the root role"
     ),
     N_(
-        "set ETCDCTL_USER=root to be asked for the password, or set user and password_file under [etcd] in the "
-        "inventory; then run the same command again"
+        "set ETCDCTL_USER=root:PASSWORD, or set user and password_file under [etcd] in the inventory; then run the "
+        "same command again"
     ),
     check="alarms",
     forbids=("reset", "repair"),
@@ -56,6 +56,20 @@ def authentication(survey: Survey) -> Iterator[Finding]:
     if problem := missing_rights(survey.fleet, admins, users):
         severity = Severity.INFO if all(node.healthy for node in survey.nodes) else Severity.ERROR
         yield AUTH_ENABLED.on(next(iter(known)), severity=severity, hosts=", ".join(known), problem=problem)
+
+
+_ACCESS_DENIED = AUTH_ENABLED.variant(N_("etcd runs on {hosts}, but denied access because its authentication is on"))
+
+
+def denial_finding(survey: Survey) -> Finding | None:
+    """Return a finding if etcd has denied a read. That member is alive and may be serving, so no advice may stop it."""
+    hosts = [node.name for node in survey.nodes if has_denied_access(node)]
+    return _ACCESS_DENIED.on(hosts[0], hosts=", ".join(hosts)) if hosts else None
+
+
+def needs_etcd_user(findings: Iterable[Finding]) -> bool:
+    """Return whether a finding says that etcd's authentication is on, and that we lack a user with the root role."""
+    return any(each.code == AUTH_ENABLED.code for each in findings)
 
 
 SPLIT_BRAIN = FindingType(
@@ -96,9 +110,9 @@ LEADER_WITHOUT_READS = FindingType(
         "{followers} report {name} as leader, which implies a quorum, but no linearizable read succeeded: {problem}",
     ),
     N_(
-        "the cluster is available, or was a moment ago. Check {name}, the disks, the load, and whether etcd "
-        "authentication is enabled. If every member is really down, run the same command again in a minute. If this "
-        "persists and clients get no response, run `{stop}`, then the same command again"
+        "the cluster is available, or was a moment ago. Check {name}, the disks and the load. If every member is "
+        "really down, run the same command again in a minute. If this persists and clients get no response, run "
+        "`{stop}`, then the same command again"
     ),
 )
 
