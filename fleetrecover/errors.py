@@ -8,6 +8,7 @@
     ├── QuorumLost              11   quorum is lost
     ├── Undetermined            12   a voter is unaccounted for, or the evidence contradicts itself
     ├── Refused                 20   doing it would not be safe; nothing was changed
+    │   ├── NotConfirmed        20   the operator cancelled at the prompt
     │   └── Unsupported         20   a setting that cannot be reproduced; names it
     ├── StoppedPartWay          21   something was changed; gives the current state and the next command
     ├── CheckFailed             22   done, but the final check failed
@@ -47,6 +48,12 @@ class FleetRecoverError(Exception):
     code = 1
     needs_etcd_user = False
     """Whether the command could go on as an etcd user with the root role."""
+    next_command: object = None
+    """The `Rerun` that `hint` suggests, if `recover` may go on to it because it overwrites no client's write."""
+    silent: tuple[str, ...] = ()
+    """The hosts that do not respond, and that `next_command` declares dead."""
+    reasons: tuple[str, ...] = ()
+    """What happened when each of them was tried."""
 
     def __init__(self, message: str, *, hint: str | None = None) -> None:
         super().__init__(message)
@@ -113,16 +120,16 @@ class Undetermined(FleetRecoverError):
     """A voter is unaccounted for, or the evidence contradicts itself."""
 
     code = 12
-    silent: tuple[str, ...] = ()
-    """The hosts that do not respond, if declaring them dead is all that a recovery needs."""
-    reasons: tuple[str, ...] = ()
-    """What happened when each of them was tried."""
 
 
 class Refused(FleetRecoverError):
     """The operation would not be safe. Nothing was changed."""
 
     code = 20
+
+
+class NotConfirmed(Refused):
+    """The operator cancelled at the prompt."""
 
 
 class Unsupported(Refused):

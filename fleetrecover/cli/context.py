@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 import typer
 
 from fleetrecover.cli._questions import is_confirmed, unless_the_name
-from fleetrecover.errors import Degraded, Refused, RemoteError, Undetermined
+from fleetrecover.errors import Degraded, NotConfirmed, Refused, RemoteError, Undetermined
 from fleetrecover.language import _, counted
 from fleetrecover.report.events import LinedEvents, Lines
 from fleetrecover.report.waits import PatientTransport, Waits
@@ -318,7 +318,7 @@ def ask(cluster: str, yes: str | None) -> None:
         )
     question = _('\nType "{cluster}" to continue: ', cluster=visible(cluster))
     if not confirmed(question, partial(unless_the_name, cluster)):
-        raise Refused(_("not confirmed; nothing was changed"))
+        raise NotConfirmed(_("not confirmed; nothing was changed"))
 
 
 def confirmed(question: str, objection: Callable[[str], str]) -> bool:

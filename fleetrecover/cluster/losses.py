@@ -63,7 +63,8 @@ class Losses:
     """The objects that differ between the data that is given up (`source`) and the data that replaces it (`target`).
 
     `counts` covers all of them, `names` the first `bounds.LOSS_NAMES`. `heartbeats` counts those that were left out.
-    `problem` says why the full loss is unknown, and `notes` why the list may be inexact.
+    `problem` says why the full loss is unknown, and `notes` why the list may be inexact. `backed_up` are the hosts
+    whose objects never were in the running cluster, and can come back from their backup with `undelete`.
     """
 
     source: str
@@ -73,6 +74,7 @@ class Losses:
     heartbeats: int = 0
     notes: tuple[str, ...] = ()
     problem: str = ""
+    backed_up: tuple[str, ...] = field(default=(), kw_only=True)
 
 
 def classify(key: bytes, effect: Effect) -> tuple[ObjectGroup, str] | None:

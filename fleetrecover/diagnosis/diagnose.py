@@ -168,7 +168,7 @@ def _as_typed(finding: Finding, options: RecoverOptions) -> Finding:
         # A plain `recover` may be the advice against that survivor. One that declares hosts dead is the same attempt.
         if options.survivor and command.dead and command.arguments == RECOVER.arguments:
             command = replace(command, arguments=recover_from(options.survivor).arguments)
-        return replace(command, typed=typed) if len(command.arguments) == 1 or _survivor_in(command) else command
+        return replace(command, typed=typed) if len(command.arguments) == 1 or command.survivor else command
 
     advice = map_fields(finding.advice, complete) if typed or options.survivor else finding.advice
     return replace(finding, advice=with_dead(advice, _dead_arguments(options)))
@@ -193,10 +193,6 @@ def _other_arguments(options: RecoverOptions) -> tuple[str, ...]:
     return (*words, *(flag for flag, given in flags.items() if given))
 
 
-def _survivor_in(command: Rerun) -> str | None:
-    return command.arguments[2] if command.arguments[:2] == ("recover", "--survivor") else None
-
-
 def _with_silent_voters(survey: Survey, options: RecoverOptions, found: Diagnosis) -> Diagnosis:
     """Add `--dead` to each choice of a side that silent voters would block next, and say when that is right."""
     conflict = found.cause
@@ -206,7 +202,7 @@ def _with_silent_voters(survey: Survey, options: RecoverOptions, found: Diagnosi
     dead = (*_dead_arguments(options), *silent)
 
     def complete(command: object) -> object:
-        if not isinstance(command, Rerun) or (survivor := _survivor_in(command)) is None:
+        if not isinstance(command, Rerun) or (survivor := command.survivor) is None:
             return command
         then = diagnose(survey, replace(options, survivor=survivor)).cause
         return replace(command, dead=dead) if then is not None and then.code == UNACCOUNTED.code else command

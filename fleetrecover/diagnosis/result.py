@@ -49,6 +49,7 @@ class Diagnosis:
     method: str = field(default="", compare=False)  # the method that `recover` will use, once its plan has been made
     given_up: tuple[str, ...] = field(default=(), kw_only=True)  # the hosts of the sides that `--survivor` gives up
     definition: Definition | None = field(default=None, kw_only=True)  # for the survivor, if no host has an instance
+    can_undelete: bool = field(default=False, kw_only=True)  # the cause is lost writes that `undelete` brings back
 
     @property
     def voters(self) -> tuple[ClusterMember, ...]:

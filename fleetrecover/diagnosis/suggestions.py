@@ -84,10 +84,20 @@ class Rerun:
     dead: tuple[str, ...] = ()
     typed: tuple[str, ...] = field(default=(), kw_only=True)  # other options that the operator has given
 
+    @property
+    def words(self) -> tuple[str, ...]:
+        """All arguments, as the program gets them."""
+        dead = (word for name in self.dead for word in ("--dead", name))
+        return (*self.arguments, *dead, *self.typed)
+
+    @property
+    def survivor(self) -> str | None:
+        """The host that a `recover --survivor` names."""
+        return self.arguments[2] if self.arguments[:2] == ("recover", "--survivor") else None
+
     def __str__(self) -> str:
         """Return the command line."""
-        dead = (word for name in self.dead for word in ("--dead", name))
-        return join(("fleetrecover", *self.arguments, *dead, *self.typed))
+        return join(("fleetrecover", *self.words))
 
 
 RECOVER = Rerun(("recover",))
@@ -127,4 +137,9 @@ def for_hosts(advice: str, node: str | None, hosts: Sequence[str]) -> str:
 
 def suggests_recover(advice: str) -> bool:
     """Return whether the advice suggests `recover` with no option but `--dead`."""
-    return any(isinstance(value, Rerun) and value.arguments == RECOVER.arguments for value in field_values(advice))
+    return any(each.arguments == RECOVER.arguments for each in suggested_commands(advice))
+
+
+def suggested_commands(advice: str | None) -> list[Rerun]:
+    """Return the distinct fleetrecover commands that the advice suggests, in order."""
+    return list(dict.fromkeys(value for value in field_values(advice) if isinstance(value, Rerun)))

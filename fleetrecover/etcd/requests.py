@@ -32,6 +32,7 @@ from fleetrecover.language import _
 
 _MAX_NESTING = 16
 _MAX_TTL = 9_000_000_000
+_ID_MILLISECONDS = 1 << 40
 _ACTIVATE, _READ_WRITE = 1, 2
 
 _Span = tuple[bytes, bytes]
@@ -91,6 +92,15 @@ class Request:
     alarm: tuple[int, str] | None = None
     user: tuple[bytes, int] = (b"", 0)
     ends_auth: bool = False
+    id: int = field(default=0, kw_only=True)
+
+    def is_proposed_after(self, moment: float) -> bool:
+        """Return whether the etcd that proposed it was started after a Unix time, by its own clock.
+
+        An id has that start in 40 bits of milliseconds, above a counter of 8 bits (etcd's pkg/idutil).
+        """
+        since = ((self.id >> 8) - int(moment * 1000)) % _ID_MILLISECONDS
+        return bool(self.id) and since < _ID_MILLISECONDS // 2
 
     @property
     def operations(self) -> tuple[_Operation, ...]:
@@ -384,6 +394,8 @@ def entries_in(name: str, data: bytes) -> Iterator[tuple[int, int, int, int, int
 def _request(index: int, payload: bytes) -> Request:
     request = Request(index)
     if payload[:1] == b"\x08":  # a request to the v2 store
+        with suppress(FormatError):
+            request.id = _number(payload, 1)
         return request
     try:
         for part in protobuf.fields(payload):
@@ -398,6 +410,7 @@ def _request(index: int, payload: bytes) -> Request:
             elif part.number == 10 and (action := _number(part.data, 1)):
                 request.alarm = action, bbolt.ALARMS.get(_number(part.data, 3), "")
             elif part.number == 100:
+                request.id = _number(part.data, 1)
                 request.user = protobuf.content(protobuf.message(part.data, {2: BYTES}), 2), _number(part.data, 3)
             elif part.number == 1011:
                 request.barrier = request.ends_auth = True

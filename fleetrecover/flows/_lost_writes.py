@@ -31,6 +31,7 @@ from fleetrecover.planning._lost_writes import (
     LostWrites,
     compared,
     fork_revision,
+    has_served_since,
     last_writes,
     requests_after,
     way_to_undelete,
@@ -96,7 +97,7 @@ def with_lost_keys(survey: Survey, transport: Transport, diagnosis: Diagnosis) -
         return diagnosis
     named = replace(cause, message=with_keys(cause.message, lost))
     findings = tuple(named if each == cause else each for each in diagnosis.findings)
-    return replace(diagnosis, cause=named, why=named.message, findings=findings)
+    return replace(diagnosis, cause=named, why=named.message, findings=findings, can_undelete=lost.predates_recovery)
 
 
 def ways_to_undelete(before: Survey, transport: Transport, run: str) -> list[str]:
@@ -158,9 +159,7 @@ def open_backup(reader: HistoryReader, name: str) -> OpenHistory | None:
             _("{backup} has no write beyond the log that a recorded recovery started from", backup=name),
             hint=_("to take keys from its database, give `--from {backup}/member/snap/db` and name them", backup=name),
         )
-    keys, lost, shared = _read(reader, _Source(survey.node(host), fork, run, path))
-    if lost.missing:
-        lost = _still_wanted(reader, lost, shared)
+    keys, lost = _read(reader, _Source(survey.node(host), fork, run, path))
     return OpenHistory(keys, name, lost=lost)
 
 
@@ -186,8 +185,8 @@ def _listed(survey: Survey, transport: Transport, source: _Source) -> LostWrites
         return replace(source.unread, problem=error.problem)
 
 
-def _read(reader: HistoryReader, source: _Source) -> tuple[KeyHistory, LostWrites, int]:
-    """Return the source's history, its lost writes, and the last index that it shares with the survivor."""
+def _read(reader: HistoryReader, source: _Source) -> tuple[KeyHistory, LostWrites]:
+    """Return the source's history and its lost writes."""
     survey, transport = reader.survey, reader.transport
     member = RunningMember(survey, transport, survey.healthy[0])
     with scratch() as directory:
@@ -217,8 +216,10 @@ def _read(reader: HistoryReader, source: _Source) -> tuple[KeyHistory, LostWrite
         doubts.append(_("Its writes to v2 keys are not listed"))
     if wal.lossy or wal.last_record_torn:
         doubts.append(wal.doubt)
-    lost = compared(replace(source.unread, doubts=tuple(doubts)), history, revision, beside_cluster())
-    return history, lost, shared
+    has_served = has_served_since(source.node, requests, source.fork)
+    lost = replace(source.unread, doubts=tuple(doubts), predates_recovery=not has_served)
+    lost = compared(lost, history, revision, beside_cluster())
+    return history, _still_wanted(reader, lost, shared) if lost.missing else lost
 
 
 def _last_permitted(history: KeyHistory, grants: Grants, requests: Sequence[Request], last: int) -> int:

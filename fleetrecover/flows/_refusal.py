@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
-from fleetrecover.cluster.options import Remedy
+from dataclasses import replace
+
+from fleetrecover.cluster.histories import by_cluster
+from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.hosts import obstacles
 from fleetrecover.diagnosis.rules.reachability import NO_SURVIVOR
+from fleetrecover.diagnosis.rules.unknown import absent_disk_findings
+from fleetrecover.diagnosis.suggestions import Rerun, suggested_commands
 from fleetrecover.errors import Refused, Undetermined
 from fleetrecover.facts import Survey
 from fleetrecover.language import _, joined
-from fleetrecover.language.message import listed
+from fleetrecover.language.message import listed, map_fields
 from fleetrecover.snapshots.catalogue import RESTORE_INSTEAD
 
 
@@ -33,6 +38,37 @@ def refusal_of(diagnosis: Diagnosis, survey: Survey | None) -> Refused | Undeter
         error.problem = diagnosis.why
         return error
     return kind.unchanged(diagnosis.why, hint=cause.advice)
+
+
+def harmless_command(survey: Survey, options: RecoverOptions, diagnosis: Diagnosis, advice: str) -> Rerun | None:
+    """Return the command of a refusal's advice, if there is only one and it overwrites no client's write."""
+    cause, commands = diagnosis.cause, suggested_commands(advice)
+    if cause is None or len(commands) != 1:
+        return None
+    [command] = commands
+    if _restore_instead(diagnosis, cause, survey) is not None:
+        # A host that was not read may have data. test_a_restore_is_not_begun_while_a_host_may_have_data
+        return command if all(node.accessible or node.name in options.dead for node in survey.nodes) else None
+    # The operator has chosen a side, or must first mount a disk that may have the real data.
+    if command.survivor is None or options.survivor is not None or any(absent_disk_findings(survey)):
+        return None
+    given_up = by_cluster(survey, (side for side in cause.sides if command.survivor not in side))
+    # Only the operator may choose between two sides with writes. test_two_sides_with_writes_are_refused
+    are_empty = bool(given_up) and all(side.empty and not side.has_v2_keys for side in given_up)
+    return command if are_empty or diagnosis.can_undelete else None
+
+
+def with_restore_options(advice: str, options: RecoverOptions) -> str:
+    """Repeat those of the operator's options in a suggested restore that it takes too."""
+    values = {"--like": options.like, "--image": options.image, "--bump-revision": options.bump}
+    typed = tuple(word for option, value in values.items() if value for word in (option, str(value)))
+
+    def complete(command: object) -> object:
+        if not isinstance(command, Rerun) or command.arguments[:2] != ("snapshot", "restore"):
+            return command
+        return replace(command, dead=command.dead or tuple(sorted(options.dead)), typed=typed)
+
+    return map_fields(advice, complete)
 
 
 def _restore_instead(diagnosis: Diagnosis, cause: Finding, survey: Survey | None) -> Finding | None:

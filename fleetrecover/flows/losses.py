@@ -117,7 +117,7 @@ def losses_of_choice(
     chosen = survey.node(survivor)
     returned = [node.name for node in ahead_of_cluster(survey)] if chosen.healthy else []
     if (lost := lost_in_place(survey, transport, returned)) is not None:
-        return lost.losses(survivor)
+        return replace(lost.losses(survivor), backed_up=tuple(returned) if lost.predates_recovery else ())
     ahead = {*choice.beyond, *(choice.ranking if choice.loses else ())} if choice is not None else set()
 
     def is_given_up(node: NodeFacts) -> bool:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
@@ -17,7 +18,7 @@ from fleetrecover.cluster.certificates import files_missing
 from fleetrecover.cluster.declared_dead import resolved, ssh_responds
 from fleetrecover.cluster.histories import possibly_ahead
 from fleetrecover.cluster.interrupted import close_stale
-from fleetrecover.cluster.leaders import election_timeout, followers, leader_just_stopped
+from fleetrecover.cluster.leaders import election_timeout, followers, leader_just_stopped, leading
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.commands import probes
@@ -26,11 +27,12 @@ from fleetrecover.diagnosis.kubernetes import judge_kubernetes
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.members import needs_etcd_user
 from fleetrecover.diagnosis.rules.reachability import UNACCOUNTED, refuse_living_dead
-from fleetrecover.errors import InputError, Refused, Undetermined
+from fleetrecover.diagnosis.suggestions import RECOVER, Rerun
+from fleetrecover.errors import Degraded, InputError, Refused, Undetermined
 from fleetrecover.facts import NodeFacts, Survey, WorkDir
 from fleetrecover.flows._journaled import with_removals
 from fleetrecover.flows._lost_writes import with_lost_keys
-from fleetrecover.flows._refusal import refusal_of
+from fleetrecover.flows._refusal import harmless_command, refusal_of, with_restore_options
 from fleetrecover.flows._rke_sources import latest_attachments
 from fleetrecover.flows.new_hosts import (
     DefinitionFinder,
@@ -94,12 +96,8 @@ def look(
             means.ask_etcd_password()
         if run is None:
             diagnosis = with_lost_keys(survey, means.transport, with_snapshots(means, survey, diagnosis))
-        try:
+        with offering_next_command(survey, wish, diagnosis):
             refuse(diagnosis, survey=survey)
-        except Undetermined as refusal:
-            refusal.silent = _blocked_only_by(survey, wish, diagnosis)
-            refusal.reasons = tuple(node.problem.message for node in map(survey.node, refusal.silent) if node.problem)
-            raise
         finder = _finder(means.fleet, means.transport, wish, means.events if run is None else None)
         diagnosis = replace(diagnosis, definition=survivor_definition(survey, diagnosis, finder))
         attached = partial(_attachments, survey, means.transport, means.memory)
@@ -113,15 +111,38 @@ def look(
         )
 
 
-def _blocked_only_by(survey: Survey, options: RecoverOptions, diagnosis: Diagnosis) -> tuple[str, ...]:
-    """Return the silent hosts that block a recovery, if it could go on with them declared dead. Otherwise return none."""
-    if diagnosis.cause is None or diagnosis.cause.code != UNACCOUNTED.code:
-        return ()
-    silent = tuple(node.name for node in survey.nodes if not ssh_responds(node) and node.name not in options.dead)
+@contextmanager
+def offering_next_command(survey: Survey, options: RecoverOptions, diagnosis: Diagnosis) -> Iterator[None]:
+    """Give a refusal the command that `recover` may go on to on a terminal. `options` are those of `survey_for`."""
+    try:
+        yield
+    except (Degraded, Refused, Undetermined) as refusal:
+        refusal.hint = refusal.hint and with_restore_options(refusal.hint, options)
+        silent = [node for node in survey.nodes if not ssh_responds(node) and node.name not in options.dead]
+        command = _declaring_dead(survey, options, diagnosis, [node.name for node in silent])
+        command = command or harmless_command(survey, options, diagnosis, refusal.hint or "")
+        if command is not None:
+            declared = [node for node in silent if node.name in command.dead]
+            refusal.next_command = command
+            refusal.silent = tuple(node.name for node in declared)
+            refusal.reasons = tuple(node.problem.message for node in declared if node.problem)
+        raise
+
+
+def _declaring_dead(survey: Survey, options: RecoverOptions, diagnosis: Diagnosis, silent: list[str]) -> Rerun | None:
+    """Return the `recover` that declares the silent hosts dead, if they are all that it waits for."""
+    if diagnosis.verdict is Verdict.DEGRADED and diagnosis.remedy is Remedy.NONE:
+        # A host that is no member holds nothing up, and the leader is alive.
+        removable = {member.host for member in diagnosis.seats if member.id not in leading(survey)}
+        silent = [name for name in silent if name in removable]
+    elif diagnosis.cause is None or diagnosis.cause.code != UNACCOUNTED.code:
+        return None
     if not silent or options.survivor in silent or not any(map(ssh_responds, survey.nodes)):
-        return ()
+        return None
     with_them = diagnose(*with_runs(survey, replace(options, dead=options.dead | set(silent))))
-    return () if with_them.remedy is Remedy.BLOCKED or with_them.refusal is not None else silent
+    if with_them.remedy in (Remedy.BLOCKED, Remedy.NONE) or with_them.refusal is not None:
+        return None
+    return replace(RECOVER, dead=tuple(silent))
 
 
 def look_after_stop(env: RecoverEnvironment, options: RecoverOptions) -> LastLook:

@@ -31,7 +31,7 @@ from fleetrecover.facts import Survey
 from fleetrecover.flows._locks import with_leased_keys
 from fleetrecover.flows._lost_writes import ways_to_undelete
 from fleetrecover.flows.losses import losses_of_choice
-from fleetrecover.flows.observe import RecoverEnvironment, concluded, look, look_after_stop
+from fleetrecover.flows.observe import RecoverEnvironment, concluded, effective, look, look_after_stop, offering_next_command
 from fleetrecover.flows.recover_run import RecoveryRun
 from fleetrecover.flows.salvage import check_ahead
 from fleetrecover.flows.session import Environment, Flow, NothingToDo, Observation, RunHandle, carry_out, hold_nodes
@@ -105,7 +105,8 @@ class _Recover(Flow[Planned, RecoveryReport]):
                 drop_dead_holds(self.env, survey)
             else:  # a member that was briefly unavailable is back
                 refuse_behind(agreed.survey, survey)
-            return NothingToDo(nothing_to_do(self.env, survey, diagnosis))
+            with offering_next_command(survey, effective(options, survey), diagnosis):
+                return NothingToDo(nothing_to_do(self.env, survey, diagnosis))
         if agreed is None and self.saved is not None:
             refuse_other(survey, plan, self.saved)
             if self.saved.keep_revision and plan.revision == RevisionChange(RevisionAction.KEEP):
@@ -151,9 +152,8 @@ class _Recover(Flow[Planned, RecoveryReport]):
         run = RecoveryRun(self.env, self.options, grip, exact=self.saved is not None)
         report = run.execute(seen.survey, diagnosis, plan)
         if plan.remedy is not Remedy.RESET and (plan.given_up or plan.resumed) and report.outcome == "recovered":
-            report = replace(
-                report, next=paragraphs([*ways_to_undelete(seen.survey, self.env.transport, plan.run), report.next])
-            )
+            ways = ways_to_undelete(seen.survey, self.env.transport, plan.run)
+            report = replace(report, next=paragraphs([*ways, report.next]), after_undelete=report.next)
         return replace(report, losses=seen.losses or run.losses, loss_window=diagnosis.loss_window(seen.survey))
 
     def ended(self, result: RecoveryReport) -> Mapping[str, Any]:

@@ -16,6 +16,7 @@ from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.etcd.integrity import KeyVersion
 from fleetrecover.etcd.requests import Request, requests_in
 from fleetrecover.etcd.salvage import UnbrokenLog
+from fleetrecover.facts import NodeFacts
 from fleetrecover.language import _, counted, ngettext
 from fleetrecover.language.message import paragraphs
 from fleetrecover.planning.undelete import key_name
@@ -32,7 +33,8 @@ class LostWrites:
     They created the `missing` keys. The cluster has the `changed` keys with other content, and still has the `deleted` ones.
     Its clients have deleted the `gone` keys, and it has the same content in the `present` ones. Heartbeats and keys with a
     lease are left out. `backup` is the path of the data, unless that is still in place. `doubts` say what the lists may
-    lack, and `problem` why there are none.
+    lack, and `problem` why there are none. Clients have written the `rewritten` ones of `changed` since the recovery.
+    `predates_recovery` says that nothing shows the host to have served since.
     """
 
     run: str
@@ -45,6 +47,8 @@ class LostWrites:
     present: tuple[bytes, ...] = ()
     doubts: tuple[str, ...] = ()
     problem: str = ""
+    rewritten: tuple[bytes, ...] = ()
+    predates_recovery: bool = False
 
     @property
     def source(self) -> str:
@@ -92,6 +96,18 @@ def fork_revision(history: KeyHistory, lost: Sequence[Request], fork: ForkPoint)
     return min(revision, fork.revision)
 
 
+def has_served_since(node: NodeFacts, lost: Iterable[Request], fork: ForkPoint) -> bool:
+    """Return whether a member's log has grown since a recovery began, or that time is unknown.
+
+    Only a leader appends to a log. A member that is started again then logs a request, and Kubernetes renews its Leases.
+    """
+    if fork.began is None:
+        return True
+    began = fork.began + (node.clock_offset or 0.0)
+    renewed = node.log.renewed if node.log is not None else None
+    return (renewed or 0.0) > began or any(request.is_proposed_after(began) for request in lost)
+
+
 def last_writes(history: KeyHistory, revision: int) -> dict[bytes, KeyWrite]:
     """Return the last write to each key after a revision, without those that their owner keeps repeating."""
     latest = {write.key: write for write in history.writes(first=revision + 1)}
@@ -102,7 +118,7 @@ def compared(
     lost: LostWrites, history: KeyHistory, revision: int, stored: Iterable[tuple[KeyWrite, StoredKey | None]]
 ) -> LostWrites:
     """Sort the `last_writes` after a revision into the lists. `stored` has each with its key in the running cluster."""
-    missing, changed, deleted, gone, present = [], [], [], [], []
+    missing, changed, rewritten, deleted, gone, present = [], [], [], [], [], []
     for write, now in stored:
         key = write.key
         if write.deleted:
@@ -114,12 +130,15 @@ def compared(
             gone.append(key)
         elif objects.difference(key, history.value(write), now.value):
             changed.append(key)
+            if now.revision > revision:
+                rewritten.append(key)
         else:
             present.append(key)
     return replace(
         lost,
         missing=tuple(sorted(missing)),
         changed=tuple(sorted(changed)),
+        rewritten=tuple(sorted(rewritten)),
         deleted=tuple(sorted(deleted)),
         gone=tuple(sorted(gone)),
         present=tuple(sorted(present)),
@@ -154,9 +173,11 @@ def _key_lines(lost: LostWrites) -> list[str]:
         count, names = counted(len(lost.missing), "key"), _names(lost.missing)
         lines.append(_("Created only on {host} ({count}): {names}", host=lost.host, count=count, names=names))
     if lost.changed:
-        lines.append(_("Changed on {host}: {names}", host=lost.host, names=_names(lost.changed)))
+        lines.append(_("With another value on {host}: {names}", host=lost.host, names=_names(lost.changed)))
     if lost.deleted:
         lines.append(_("Deleted on {host}: {names}", host=lost.host, names=_names(lost.deleted)))
+    if lost.gone and not lines:
+        lines.append(_("Clients have deleted their keys since: {names}", names=_names(lost.gone)))
     return lines or [_("The cluster lacks no key of those writes, apart from heartbeats and keys with a lease")]
 
 
@@ -198,6 +219,11 @@ def lost_cautions(lost: LostWrites, unchanged: Sequence[bytes]) -> tuple[str, ..
                 names=_names(unchanged, bounds.LOSS_NAMES),
                 undelete=Rerun(("undelete", "--from", lost.source, *selector, "--replace")),
             )
+        )
+    if rewritten := sorted(set(unchanged) & set(lost.rewritten)):
+        names = _names(rewritten, bounds.LOSS_NAMES)
+        found.append(
+            _("clients have written these keys since the recovery, and --replace overwrites that: {names}", names=names)
         )
     if lost.deleted:
         names = _names(lost.deleted, bounds.LOSS_NAMES)

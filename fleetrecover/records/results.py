@@ -72,6 +72,7 @@ class RecoveryReport:
     guard: str = field(default="", kw_only=True)  # why it did not continue without the hosts in `failures`
     has_backups: bool = field(default=False, kw_only=True)  # a node has one, of this run or of an earlier one
     unhealthy: tuple[str, ...] = field(default=(), kw_only=True)  # hosts not seen healthy at the end, voters or not
+    after_undelete: str = field(default="", kw_only=True)  # what is left of `next` once its `undelete` has run
 
     @property
     def keeps(self) -> bool:

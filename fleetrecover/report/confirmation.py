@@ -65,14 +65,14 @@ def print_summary(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan
 
 def print_risks(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
     """Print the summary's lines on data loss and rollback."""
-    print_labelled(out, _("Data loss"), data_loss(survey, diagnosis))
+    print_labelled(out, _("Data loss"), data_loss(survey, diagnosis, plan.lost_objects))
     print_labelled(out, _("Rollback"), [_rollback(plan)])
 
 
 def consequences(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> list[tuple[str, list[str]]]:
     """Return the labelled lines of the summary."""
     return [
-        (_("Data loss"), data_loss(survey, diagnosis)),
+        (_("Data loss"), data_loss(survey, diagnosis, plan.lost_objects)),
         *((label, [text]) for label, text in (*prompt_rows(plan.lost_objects), *lock_rows(plan.leased))),
         *([("Revision", [revision_summary(plan.revision)])] if plan.revision is not None else []),
         (_("Downtime"), [downtime(survey, plan)]),
@@ -163,6 +163,8 @@ def _rollback(plan: Plan) -> str:
     if not plan.undoable and plan.remedy is Remedy.REPAIR:
         if not any(isinstance(step, AddMember | KeepData | RemoveMember | UpdateMember) for step in plan.steps):
             return _("not needed")
+        if plan.lost_objects is not None and plan.lost_objects.backed_up:
+            return _("not possible, but no key leaves the running cluster")
         return _("not possible, because etcd never takes a removed member back")
     if not plan.undoable:
         return _("not possible once there is a quorum (no data is deleted)")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from fleetrecover.cluster.histories import discarded_for_survivor
+from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.diagnosis.advice import is_content_chosen
@@ -21,10 +22,12 @@ def rests_on_survivor(diagnosis: Diagnosis) -> bool:
     return diagnosis.remedy is Remedy.RESET or any(finding.code == POSSIBLE_LOSS.code for finding in diagnosis.findings)
 
 
-def data_loss(survey: Survey, diagnosis: Diagnosis) -> list[str]:
-    """Return the result first, then one sentence for each fact behind it."""
+def data_loss(survey: Survey, diagnosis: Diagnosis, losses: Losses | None = None) -> list[str]:
+    """Return the result first, then one sentence for each fact behind it. `losses` are the plan's, if they were listed."""
     choice = diagnosis.choice
     replaced = _replaced_by_choice(survey, diagnosis)
+    if replaced and losses is not None and all(node.name in losses.backed_up for node in replaced):
+        return [_("none. The data of {hosts} is backed up first.", hosts=", ".join(node.name for node in replaced))]
     if replaced:
         return [_("yes (you chose the survivor)"), *_other_content(survey, diagnosis, replaced)]
     rests = choice is not None and rests_on_survivor(diagnosis)

@@ -13,12 +13,13 @@ from fleetrecover.cluster._kubeadm import is_stacked
 from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.advice import is_rke
+from fleetrecover.diagnosis.diagnose import SIDE_GIVEN_UP
 from fleetrecover.diagnosis.finding import Finding, Severity, type_of
 from fleetrecover.diagnosis.result import NOT_CHECKED, Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.certificates import BAD_FILE
 from fleetrecover.diagnosis.rules.instances import CRASH_LOOP
 from fleetrecover.diagnosis.rules.replicas import POSSIBLE_LOSS
-from fleetrecover.diagnosis.suggestions import RECOVER, Rerun
+from fleetrecover.diagnosis.suggestions import RECOVER, Rerun, suggested_commands
 from fleetrecover.facts import Survey
 from fleetrecover.language import _, counted, formatted, joined, ngettext, term
 from fleetrecover.language.message import Message, field_values, map_fields, parse
@@ -140,7 +141,7 @@ def _repeats_failed_login(survey: Survey, diagnosis: Diagnosis, finding: Finding
 
 def _is_way_out(diagnosis: Diagnosis, finding: Finding) -> bool:
     """Return whether a finding offers another command than the `recover` that is blocked, such as a restore."""
-    offered = (value for value in field_values(finding.advice) if isinstance(value, Rerun))
+    offered = suggested_commands(finding.advice)
     return diagnosis.remedy is Remedy.BLOCKED and any(each.arguments != RECOVER.arguments for each in offered)
 
 
@@ -365,6 +366,8 @@ def print_question(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Pla
     findings = [] if whole else [each for each in _beside_data_loss(diagnosis) if _bears_on_the_plan(each)]
     supplied = {node.name for node in survey.nodes if node.supplied_files}  # the plan's note names them
     findings = [each for each in findings if not (each.code == BAD_FILE.code and each.node in supplied)]
+    if plan.lost_objects is not None and plan.lost_objects.backed_up:  # the lines on data loss say it better
+        findings = [each for each in findings if each.code != SIDE_GIVEN_UP.code]
     findings = [replace(each, advice="") if _advises_this_run(each) else each for each in findings]
 
     def show(to: Console, cut: Cut) -> None:

@@ -13,6 +13,8 @@ from fleetrecover.records.documents import losses_document
 from fleetrecover.report.tables import prose
 
 TITLES = {"removed": _("Removed"), "reverted": _("Reverted"), "restored": _("Comes back")}
+_IN_BACKUP = {"removed": _("can come back:"), "reverted": _("another version:")}
+"""What each effect means for an object that only a backup has in this version."""
 SHOWN = 4
 """The number of groups that a summary line names."""
 _DERIVED = ("pods", "replicasets", "endpoints", "endpointslices", "controllerrevisions")
@@ -55,16 +57,35 @@ def object_rows(losses: Document) -> list[tuple[str, str, str, str]]:
 
 def prompt_rows(losses: Losses | None) -> list[tuple[str, str]]:
     """Return the summary for a prompt, which is empty if no data is given up."""
-    return [] if losses is None else summary_rows(losses_document(losses))
+    if losses is None:
+        return []
+    document = losses_document(losses)
+    return _backup_rows(document) if losses.backed_up else summary_rows(document)
+
+
+def _backup_rows(losses: Document) -> list[tuple[str, str]]:
+    """Return the summary of lost writes that a repair backs up. The running cluster never had them."""
+    missing, different = (
+        group_summary([group for group in losses["groups"] if group["effect"] == effect]) for effect in _IN_BACKUP
+    )
+    rows = []
+    if missing:
+        rows.append((_("Comes back"), _("{objects}, with `undelete` after this repair", objects=missing)))
+    if different:
+        rows.append((_("In backup"), _("another version of {objects}, which `undelete` lists", objects=different)))
+    return rows + [(_("Note"), note) for note in losses["notes"]]
 
 
 def print_objects(out: Console, losses: Document | None) -> None:
     """Print every object by name."""
-    if not losses or not losses["groups"]:
-        return
+    if losses and losses["groups"]:
+        _print_rows(out, heading(losses), object_rows(losses))
+
+
+def _print_rows(out: Console, title: str, rows: Sequence[tuple[str, str, str, str]]) -> None:
     out.print()
-    prose(out, heading(losses), style="bold")
-    for effect, kind, place, names in object_rows(losses):
+    prose(out, title, style="bold")
+    for effect, kind, place, names in rows:
         prose(
             out,
             formatted("{} {}{}: {}", effect, kind, _(" in {place}", place=place) if place else "", names),
@@ -75,7 +96,14 @@ def print_objects(out: Console, losses: Document | None) -> None:
 
 def print_all(out: Console, losses: Losses | None) -> None:
     """Print every object that a plan gives up."""
-    print_objects(out, None if losses is None else losses_document(losses))
+    if losses is None:
+        return
+    document = losses_document(losses)
+    if losses.backed_up and losses.counts:
+        rows = [(_IN_BACKUP[effect], kind, place, names) for effect, kind, place, names in object_rows(document)]
+        _print_rows(out, _("Lost writes that `undelete` finds in the backup of {host}", host=losses.source), rows)
+    else:
+        print_objects(out, document)
 
 
 def heading(losses: Document) -> str:

@@ -182,6 +182,10 @@ class Waits:
         line = _("{text}, at most {limit:.0f} s", text=text, limit=limit)
         return replace(wait, text=line, asked=text, limit=limit, begun=begun, connect=0.0)
 
+    def forget_run(self) -> None:
+        """Forget a run that has ended, so that an interruption of the next command does not offer to resume it."""
+        self.run, self.ended_steps, self.plan = "", 0, ()
+
     def stage_begins(self, stage: Stage) -> None:
         """Start counting steps for a new stage."""
         with self._lock:

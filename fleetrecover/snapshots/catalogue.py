@@ -331,7 +331,7 @@ _DATABASE_IS_NEWER = RESTORE_INSTEAD.variant(
 def snapshot_finding(catalogue: Catalogue, *, log_readable: bool) -> Finding | None:
     """Return a finding if no WAL is readable, or if a snapshot is ahead of the best survivor.
 
-    `recover` never falls back to a snapshot by itself. The finding gives the numbers and the command to type.
+    The finding gives the numbers and the command that restores it.
     """
     own = [row for row in catalogue.rows if not row.foreign]
     whole = [row for row in own if row.state is SnapshotState.WHOLE and row.first.revision is not None]

@@ -14,6 +14,7 @@ from fleetrecover.planning._lost_writes import (
     LostWrites,
     compared,
     fork_revision,
+    has_served_since,
     last_writes,
     lost_cautions,
     requests_after,
@@ -23,6 +24,7 @@ from fleetrecover.planning._lost_writes import (
 )
 from tests.etcd.writers import bytes_field, cluster, put, varint_field
 from tests.fakes.history import Story
+from tests.fakes.surveys import node
 
 RUN = "r20260101T000000Z-abcd"
 LOST = LostWrites(RUN, "n2", "/k/original")
@@ -40,14 +42,18 @@ def leased(key):
 GRANT = bytes_field(8, varint_field(1, 60) + varint_field(2, 7))
 
 
-def logged(*payloads):
-    """A WAL with these requests from entry 4 on, none of them committed, and the history that they make."""
+def wal_with(*payloads):
+    """A WAL with these requests from entry 4 on, none of them committed."""
     writer = cluster()
     for index, payload in enumerate(payloads, 4):
         writer.entry(2, index, payload)
     files = dict(writer.done())
-    wal = unbroken_log(LogFiles({name: len(data) for name, data in files.items()}, {}, files.__getitem__, None))
-    history = Story().history
+    return unbroken_log(LogFiles({name: len(data) for name, data in files.items()}, {}, files.__getitem__, None))
+
+
+def logged(*payloads):
+    """That WAL, and the history that its requests make."""
+    wal, history = wal_with(*payloads), Story().history
     replay(history, wal, wal.log.entries.last, lambda index: None)
     return wal, history
 
@@ -108,3 +114,36 @@ def test_unreadable_keys_are_not_called_absent_and_the_backup_is_named():
 )
 def test_the_advised_replace_selects_one_changed_key(keys, selector):
     assert f"--from n2:/k/original {selector} --replace`" in lost_cautions(LOST, keys)[0]
+
+
+def test_the_advised_replace_says_which_keys_clients_have_written_since():
+    __, history = logged(put("/old", "old"), put("/new", "old"), put("/old"), put("/new"))
+    live = {b"/old": StoredKey(b"old", 1, 2, created=2), b"/new": StoredKey(b"later", 2, 900, created=3)}
+    found = compared(LOST, history, 3, ((write, live[key]) for key, write in last_writes(history, 3).items()))
+    assert lost_cautions(found, found.changed)[1].endswith("--replace overwrites that: /new")
+    assert len(lost_cautions(found, [b"/old"])) == 1
+
+
+BEGAN = 1_800_000_000.0
+
+
+def request_id(started):
+    """The id of a request, as an etcd makes it that was started at this Unix time."""
+    return 0xBEEF << 48 | int(started * 1000) % 2**40 << 8 | 7
+
+
+@pytest.mark.parametrize(
+    ("payload", "renewed", "has_served"),
+    [
+        (put("/a") + bytes_field(100, varint_field(1, request_id(BEGAN - 60))), BEGAN - 1, False),
+        (put("/a") + bytes_field(100, varint_field(1, request_id(BEGAN + 60))), None, True),
+        (varint_field(1, request_id(BEGAN + 60)) + bytes_field(2, b"PUT"), None, True),
+        (put("/a") + bytes_field(100, varint_field(1, request_id(BEGAN - 60))), BEGAN + 1, True),
+    ],
+    ids=["before", "a-write-after-a-boot", "a-leader-after-a-boot", "behind-a-partition"],
+)
+def test_a_member_has_served_since_if_its_log_has_a_later_request_or_lease(payload, renewed, has_served):
+    wal = wal_with(payload)
+    member, lost = node(2, replace(wal.log, renewed=renewed)), list(requests_after(wal, 3))
+    assert has_served_since(member, lost, replace(FORK, began=BEGAN)) is has_served
+    assert has_served_since(member, lost, replace(FORK, began=None))

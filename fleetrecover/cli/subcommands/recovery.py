@@ -7,16 +7,14 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
 from dataclasses import asdict, replace
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from fleetrecover.cli._questions import unless_all_of
 from fleetrecover.cli._source import ClusterName, ClusterSource, Gateway, Group, Instance, Key, Sudo, key_file
 from fleetrecover.cli._written import WrittenInventory, inventory_from, open_fleet_with_cache
-from fleetrecover.cli.context import ask, ask_etcd_password, confirmed, environment, open_fleet, print_json, say, settings
+from fleetrecover.cli.context import ask, ask_etcd_password, environment, open_fleet, print_json, say, settings
 from fleetrecover.cli.params import (
     AcceptDamage,
     BaseFile,
@@ -40,9 +38,8 @@ if TYPE_CHECKING:
     from fleetrecover.cluster.options import RecoverOptions
     from fleetrecover.diagnosis.result import Diagnosis
     from fleetrecover.facts import Survey
-    from fleetrecover.flows.observe import Confirm
     from fleetrecover.flows.trial import Trial
-    from fleetrecover.model import Fleet, Transport
+    from fleetrecover.model import Transport
     from fleetrecover.planning.plan import Plan
     from fleetrecover.records.saved_plan import SavedPlan
 
@@ -379,47 +376,19 @@ def _recover(
         if surveyed is None:
             begin_survey(fleet, transport, memory)
         # These imports run while the nodes respond.
+        from fleetrecover.cli.next_command import recover_on_terminal
         from fleetrecover.flows.recover import recover as run
         from fleetrecover.records.documents import report_document
         from fleetrecover.report.console import print_report
 
         env = environment(fleet, transport, yes, memory=memory)
-        try:
-            report = run(env, options, agreed=agreed)
-        except Undetermined as refusal:
-            may_ask = yes is None and agreed is None and not settings.json and sys.stdin.isatty()
-            if not (may_ask and refusal.silent and _declares_dead(fleet, refusal)):
-                raise
-            warned = replace(env, confirm=partial(_confirm_after_warning, env.confirm))
-            report = run(warned, replace(options, dead=options.dead | set(refusal.silent)))
+        is_attended = yes is None and agreed is None and not settings.json and sys.stdin.isatty()
+        report = recover_on_terminal(env, options) if is_attended else run(env, options, agreed=agreed)
     if settings.json:
         print_json(report_document(report))
     else:
         print_report(settings.out, report, whole=settings.verbose)
     raise typer.Exit(report.exit_code)
-
-
-def _declares_dead(fleet: Fleet, refusal: Undetermined) -> bool:
-    """Ask whether the silent hosts, which alone block the recovery, are dead. Only all their names are a yes."""
-    for reason in refusal.reasons:
-        say(reason)
-    say(
-        _(
-            "If etcd still runs there, or starts there later, it makes a second cluster. Go on only if {hosts} will stay "
-            "powered off until the last screen.",
-            hosts=", ".join(refusal.silent),
-        )
-    )
-    hosts = [fleet.host(name) for name in refusal.silent]
-    return confirmed(_("Type their names to declare them dead: "), partial(unless_all_of, hosts))
-
-
-def _confirm_after_warning(confirm: Confirm, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
-    """Show the plan without the note on a second cluster, of which the question for the dead hosts has just warned."""
-    from fleetrecover.planning.left_out import second_cluster_note
-
-    note = second_cluster_note(plan.second_cluster)
-    confirm(survey, diagnosis, replace(plan, notes=tuple(each for each in plan.notes if each != note)))
 
 
 @app.command()

@@ -1,0 +1,202 @@
+"""On a terminal, `recover` goes on to the one command that it would print, if that overwrites no client's write."""
+
+from dataclasses import replace
+
+import pytest
+
+import fleetrecover.cli.next_command
+import fleetrecover.flows._lost_writes
+import fleetrecover.flows.losses
+import fleetrecover.flows.undelete
+from fleetrecover.cluster.options import Remedy
+from fleetrecover.errors import Refused
+from fleetrecover.etcd.membership import Member
+from fleetrecover.facts import Problem
+from fleetrecover.language.message import paragraphs
+from fleetrecover.planning._lost_writes import LostWrites, way_to_undelete
+from fleetrecover.planning.undelete import UndeletePlan
+from fleetrecover.records.results import RecoveryReport
+from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow, SnapshotState
+from tests.cli.builders import CONFIRM, DEAD, LOGIN, flat, type_on_terminal
+from tests.cluster.builders import FIRST_RUN, FORK_PROOF, NEW_TERM, finished_run_dir
+from tests.diagnosis.builders import with_node_facts
+from tests.fakes.logs import log
+from tests.fakes.surveys import database
+from tests.golden.fleets import away, lost, serving
+from tests.golden.stage import CHOSEN, Situation
+from tests.terminal import commands_in
+
+NIGHTLY = SnapshotCopy("n1", "/s/nightly", "nightly", 5, 1.0, SnapshotState.WHOLE, identity="a", revision=77)
+SNAPSHOTS = Catalogue((SnapshotRow((NIGHTLY,), newest=True),), None)
+LOST = LostWrites(FIRST_RUN, "n3", missing=(b"/orders/1", b"/orders/2"), changed=(b"/config/limit",))
+UNDELETE = "fleetrecover undelete --from n3:/k/original"
+
+
+def only_a_snapshot(dead=0):
+    return Situation(lost(wiped=3 - dead, dead=dead).survey(), catalogue=SNAPSHOTS)
+
+
+def one_silent():
+    return Situation(away(serving(), "n3").survey())
+
+
+def two_sides(writes):
+    """n1 is stopped. n2 and n3 were wiped, and serve a new cluster that has so many writes."""
+    survey = serving().survey()
+    cluster = survey.serving[0].cluster_id
+    for number in (2, 3):
+        node = survey.node(f"n{number}")
+        fresh = log(number, [(1, 3), (2, 6)], cluster=cluster, salt=7, writes=writes)
+        status = replace(node.status, revision=1 + writes, commit=9, leader_id=2, raft_term=2)
+        survey = with_node_facts(survey, node.name, log=fresh, status=status, db=database(1 + writes))
+    old = log(1, [(1, 3), (2, 82)], cluster=cluster, writes=60)
+    stopped = lost(wiped=0).survey().node("n1")
+    return Situation(replace(survey, nodes=(replace(stopped, log=old, db=database(61, applied=85)), *survey.nodes[1:])))
+
+
+def returned():
+    """A recorded recovery went on without n3, whose log goes beyond the survivor's."""
+    survey = serving().survey()
+    cluster, members = survey.serving[0].cluster_id, survey.nodes[0].members[:2]
+    record = finished_run_dir(FIRST_RUN, replace(FORK_PROOF, cluster_id=cluster, last=30))
+    for number in (1, 2):
+        own = log(number, [(4, 30), (NEW_TERM, 9)], cluster=cluster, voters=(1, 2))
+        survey = with_node_facts(survey, f"n{number}", log=own, members=members, keeps=(record,))
+    stopped = lost(wiped=0).survey().node("n3")
+    ahead = replace(stopped, log=log(3, [(4, 35)], cluster=cluster), db=database(25, applied=35))
+    return Situation(replace(survey, nodes=(*survey.nodes[:2], ahead)))
+
+
+def listing(lost_writes):
+    modules = (fleetrecover.flows._lost_writes, fleetrecover.flows.losses)
+    return [(module, "lost_in_place", lambda *_: lost_writes) for module in modules]
+
+
+RETURNED = listing(replace(LOST, predates_recovery=True))
+STATES = {
+    "snapshot": (only_a_snapshot, (), 20, "fleetrecover snapshot restore nightly", "Snapshot: nightly from n1"),
+    "silent": (one_silent, (), 10, "fleetrecover recover --dead n3", "Left out: n3: declared dead"),
+    "empty-side": (lambda: two_sides(0), (), 12, "fleetrecover recover --survivor n1", "from n1."),
+    "returned": (returned, RETURNED, 12, "fleetrecover recover --survivor n1", "repair the cluster"),
+}
+"""The situation and its patches, the refusal's exit code and command, and a part of that command's plan."""
+
+
+@pytest.mark.parametrize("state", STATES)
+def test_the_plan_is_shown_after_one_login_and_cancelling_prints_the_command(state, tmp_path):
+    situation, patches, code, command, plan = STATES[state]
+    done = type_on_terminal(situation(), "recover", {DEAD: "n3\n"}, tmp_path, patches=patches)
+    assert (done.code, done.asked) == (code, (DEAD, CONFIRM) if state == "silent" else (CONFIRM,))
+    assert plan in flat(done) and done.text.count(LOGIN) == 1
+    assert command in commands_in(done.text.partition("to continue:")[2])
+
+
+@pytest.mark.parametrize("state", STATES)
+@pytest.mark.parametrize("options", ["--yes fake", "--json", "--dry-run", ""], ids=lambda each: each or "no-terminal")
+def test_an_unattended_recover_does_not_go_on(state, options, tmp_path):
+    situation, patches, code, command, __ = STATES[state]
+    done = type_on_terminal(situation(), f"recover {options}", {}, tmp_path, patches=patches, has_terminal=bool(options))
+    has_empty_plan = (state, options) == ("silent", "--dry-run")
+    assert (done.code, done.asked) == (0 if has_empty_plan else code, ())
+    assert command in commands_in(done.text) and "Continuing" not in done.text
+
+
+def test_a_snapshot_of_another_cluster_is_refused(tmp_path):
+    stranger = Member(0x99, "other", ("https://10.9.9.9:2380",), ())
+    situation = replace(only_a_snapshot(), chosen=replace(CHOSEN, members=(stranger,)))
+    done = type_on_terminal(situation, "recover", {}, tmp_path)
+    assert (done.code, done.asked, "--other-cluster" in done.text) == (20, (), True)
+
+
+def test_a_cluster_that_serves_is_never_restored_over(tmp_path):
+    survey = two_sides(0).survey
+    survey = with_node_facts(survey, "n1", log=None, log_problem=Problem("corrupt", "the WAL is damaged"))
+    done = type_on_terminal(Situation(survey, catalogue=SNAPSHOTS), "recover", {}, tmp_path)
+    assert (done.code, done.asked, "--replace-living" in done.text) == (12, (), True)
+
+
+def test_a_restore_is_not_begun_while_a_host_may_have_data(tmp_path):
+    undeclared = type_on_terminal(only_a_snapshot(dead=1), "recover", {}, tmp_path)
+    assert undeclared.asked == () and "Continuing" not in undeclared.text
+    declared = type_on_terminal(only_a_snapshot(dead=1), "recover --dead n3", {}, tmp_path)
+    assert declared.asked == (CONFIRM,)
+    assert commands_in(declared.text)[-1] == "fleetrecover snapshot restore nightly --dead n3"
+
+
+def test_enter_keeps_a_silent_member_of_an_available_cluster(tmp_path):
+    done = type_on_terminal(one_silent(), "recover", {}, tmp_path)
+    assert (done.code, done.asked, commands_in(done.text)[-1]) == (10, (DEAD,), "fleetrecover recover --dead n3")
+
+
+@pytest.mark.parametrize("why", ["refuses-the-login", "is-the-leader", "is-no-member"])
+def test_no_question_is_asked_about_a_host_that_is_alive_or_no_member(why, tmp_path):
+    survey = away(serving(), "n1" if why == "is-the-leader" else "n3").survey()
+    if why == "refuses-the-login":
+        survey = with_node_facts(survey, "n3", problem=Problem("login", "n3: permission denied"))
+    for node in survey.healthy if why == "is-no-member" else ():
+        survey = with_node_facts(survey, node.name, members=node.members[:2])
+    done = type_on_terminal(Situation(survey), "recover", {}, tmp_path)
+    assert (done.code, done.asked) == (10, ())
+
+
+def test_cancelling_the_plan_after_the_dead_hosts_of_a_lost_quorum_is_a_refusal(tmp_path):
+    done = type_on_terminal(Situation(lost(wiped=0, dead=2).survey()), "recover", {DEAD: "n2 n3\n"}, tmp_path)
+    assert (done.code, done.asked) == (20, (DEAD, CONFIRM))
+    assert commands_in(done.text)[-1] == "fleetrecover recover --dead n2 --dead n3"
+
+
+def test_two_sides_with_writes_are_refused(tmp_path):
+    done = type_on_terminal(two_sides(1), "recover", {}, tmp_path)
+    assert (done.code, done.asked, "choose one side" in flat(done)) == (12, (), True)
+
+
+def test_the_other_side_is_not_kept_against_the_operators_choice(tmp_path):
+    done = type_on_terminal(two_sides(0), "recover --survivor n2", {}, tmp_path)
+    assert (done.code, done.asked) == (12, ())
+
+
+@pytest.mark.parametrize("lost_writes", [LOST, LostWrites(FIRST_RUN, "n3", problem="it is too large")])
+def test_a_returned_member_that_has_served_since_or_cannot_be_read_is_refused(lost_writes, tmp_path):
+    done = type_on_terminal(returned(), "recover", {}, tmp_path, patches=listing(lost_writes))
+    assert (done.code, done.asked) == (12, ())
+    chosen = type_on_terminal(returned(), commands_in(done.text)[-1][13:], {}, tmp_path, patches=listing(lost_writes))
+    assert "Data loss: yes" in flat(chosen)
+
+
+@pytest.mark.parametrize("options", ["", "-v"])
+def test_the_plan_for_returned_writes_says_that_they_come_back(options, tmp_path):
+    plan = flat(type_on_terminal(returned(), f"recover {options}", {}, tmp_path, patches=RETURNED))
+    assert "Data loss: none. The data of n3 is backed up first." in plan
+    assert "Comes back: 2 keys under /orders/, with `undelete`" in plan and "version of 1 key under /config/" in plan
+    assert [word for word in ("Removed:", "removed keys", "Reverted:", "is discarded") if word in plan] == []
+
+
+def test_giving_up_the_running_cluster_for_a_returned_member_is_a_loss(tmp_path):
+    done = type_on_terminal(returned(), "recover --survivor n3", {}, tmp_path, patches=RETURNED)
+    assert "Data loss: yes" in flat(done)
+
+
+@pytest.mark.parametrize(("answer", "refuses"), [("fake\n", False), ("\n", False), ("fake\n", True)])
+def test_the_repair_is_followed_by_its_undelete_which_is_printed_unless_it_has_run(answer, refuses, tmp_path):
+    left = "Left to do: start n2."
+    advice = paragraphs([way_to_undelete(replace(LOST, backup="/k/original")), left])
+    losses = replace(LOST.losses("n1"), backed_up=("n3",))
+    repair = RecoveryReport(FIRST_RUN, "recovered", Remedy.REPAIR, None, 1, 1, None, None, None, exit_code=10)
+    repair = replace(repair, next=advice, after_undelete=left, losses=losses)
+
+    def undelete(env, options):
+        assert options.snapshot == "n3:/k/original"
+        report = fleetrecover.flows.undelete.UndeleteReport(UndeletePlan(7, (), 0), "revision 7", "n3", "nothing")
+        env.confirm(report)
+        if refuses:
+            raise Refused("the backup is gone")
+        return report
+
+    patches = [
+        (fleetrecover.cli.next_command, "recover", lambda *_: repair),
+        (fleetrecover.flows.undelete, "undelete", undelete),
+    ]
+    done = type_on_terminal(returned(), "recover", {CONFIRM: answer}, tmp_path, patches=patches)
+    end = done.text.partition("to continue:")[2]
+    assert (done.code, done.asked, done.text.count(LOGIN), done.text.count(left)) == (10, (CONFIRM,), 1, 1)
+    assert left in end and (UNDELETE in commands_in(end)) == (refuses or answer == "\n")
