@@ -60,7 +60,7 @@ def step(name: str, inventory: Text, host: Text, dead: Text, survivor: Text, yes
 HELP = {
     "inventory": _("The hosts.toml. Default: as for fleetrecover."),
     "host": _("Only on this host."),
-    "dead": _("Hosts that are permanently gone, separated by commas."),
+    "dead": _("Hosts that are off, and stay off until the recovery ends, separated by commas."),
     "survivor": _("Recover from this host's data, even if another has more."),
     "yes": _("Confirm with the cluster's name instead of a prompt."),
     "container": _("Use this container instead of etcd's. It may be stopped."),

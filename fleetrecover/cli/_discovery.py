@@ -82,10 +82,8 @@ def tell(draft: Draft, where: str) -> None:
 
 def tell_briefly(draft: Draft, output: Path) -> None:
     """Print the hosts that were found, and only the notes that call for action. The file has them all."""
-    written = (
-        _("Wrote {output}, with sudo", output=output) if draft.ssh.get("sudo") else _("Wrote {output}", output=output)
-    )
-    say(formatted("{}: {}", written, _hosts(draft)))
+    found = _("Found {hosts}, and wrote {output}.", hosts=_hosts(draft), output=output)
+    say(formatted("{} {}", found, _("Commands will use sudo.")) if draft.ssh.get("sudo") else found)
     for note in draft.notes:
         if note not in draft.routine:
             say(formatted("  {}", note))

@@ -8,7 +8,7 @@ from importlib import import_module
 from typing import Any
 
 import typer
-from typer.core import TyperGroup
+from typer.core import TyperCommand, TyperGroup
 
 from fleetrecover.cli.usage import unknown_command
 from fleetrecover.errors import Interrupted
@@ -86,6 +86,27 @@ _TASKS = {
     N_("Look closer"): "survey hosts run-config inspect runs report support",
     N_("Set up the shell"): "completion manual",
 }
+
+_RECOVER_OPTIONS = {
+    N_("Options"): "--from --dead --dry-run --yes",
+    N_("With --from"): "--key --sudo --gateway --cluster --group --instance",
+    N_("Choose the data"): "--survivor --base --accept-damage",
+    N_("Choose the method"): "--method --writable-first --work-dir --keep-revision --bump-revision",
+    N_("Create a missing etcd"): "--like --image",
+}
+
+
+class RecoverCommand(TyperCommand):
+    """`recover`, which has too many options for one list."""
+
+    def format_options(self, ctx: Any, formatter: Any) -> None:
+        """Write the main options first, and the others by purpose."""
+        left: dict[str, Any] = {max(each.opts, key=len): each.get_help_record(ctx) for each in self.get_params(ctx)}
+        sections = {title: [left.pop(name) for name in names.split()] for title, names in _RECOVER_OPTIONS.items()}
+        for title, rows in (sections | {N_("Other options"): list(left.values())}).items():
+            with formatter.section(title):
+                formatter.write_dl(rows)
+
 
 EXAMPLES: dict[str, tuple[str, ...]] = {
     "survey": ("survey", "survey --save now.json --redact"),

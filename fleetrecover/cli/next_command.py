@@ -28,7 +28,7 @@ from fleetrecover.errors import (
 from fleetrecover.facts import Survey
 from fleetrecover.flows.observe import Confirm, RecoverEnvironment
 from fleetrecover.flows.recover import recover
-from fleetrecover.language import _
+from fleetrecover.language import _, ngettext
 from fleetrecover.language.message import with_line_breaks
 from fleetrecover.model import Fleet
 from fleetrecover.planning.left_out import second_cluster_note
@@ -112,10 +112,13 @@ def _ask_whether_dead(fleet: Fleet, refusal: FleetRecoverError) -> bool:
         say(reason)
     if isinstance(refusal, Degraded):
         say(_("The cluster is available. A host that you declare dead is removed from it. Press Enter to keep it."))
+    else:
+        say(_("If etcd runs there now or later, it can form a second cluster."))
     say(
-        _(
-            "If etcd still runs there, or starts there later, it makes a second cluster. Go on only if {hosts} will stay "
-            "powered off until the last screen.",
+        ngettext(
+            "Make sure that {hosts} is off, and leave it off until this command ends.",
+            "Make sure that {hosts} are off, and leave them off until this command ends.",
+            len(refusal.silent),
             hosts=", ".join(refusal.silent),
         )
     )

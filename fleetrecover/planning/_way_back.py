@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from fleetrecover.diagnosis.suggestions import RECOVER, Rerun
-from fleetrecover.language import _
+from fleetrecover.language import _, ngettext
 from fleetrecover.language.message import numbered, paragraphs
 from fleetrecover.planning.left_out import second_cluster_warning
 
@@ -23,15 +23,19 @@ def way_back(
     `second_cluster` are the hosts that could form a quorum of their own. `installer` offers the installer's way.
     """
     steps = [*first, *_bring_back(absent, recover, one_by_one=bool(second_cluster))]
+    keep_disks = ngettext(
+        "Keep its disk if you can: it may hold lost writes.",
+        "Keep their disks if you can: they may hold lost writes.",
+        len(absent),
+    )
     if second_cluster and len(absent) > 1:
-        title = _(
-            "Left to do, one host at a time, or {hosts} can form a second cluster:", hosts=", ".join(second_cluster)
-        )
-        return paragraphs([numbered(title, steps), installer])
+        warning = _("Together, {hosts} can form a second cluster.", hosts=", ".join(second_cluster))
+        return paragraphs([warning, numbered(_("Next, start one host at a time:"), steps), keep_disks, installer])
     return paragraphs(
         [
             _("{sentence}.", sentence=second_cluster_warning(second_cluster)) if second_cluster else "",
             numbered(_("Left to do:"), steps) if steps else "",
+            keep_disks if absent else "",
             installer,
         ]
     )
@@ -43,15 +47,7 @@ def _bring_back(hosts: Sequence[str], recover: Rerun, *, one_by_one: bool) -> li
     while one_by_one and len(rest) > 1:
         host = rest.pop(0)
         without_rest = Rerun(recover.arguments, tuple(rest))
-        steps.append(
-            _("bring back only {host} (an empty disk is fine), then run `{recover}`", host=host, recover=without_rest)
-        )
+        steps.append(_("start only {host}, then run `{recover}`", host=host, recover=without_rest))
     if rest:
-        steps.append(
-            _(
-                "bring back {hosts} (an empty disk is fine), then run `{recover}`",
-                hosts=", ".join(rest),
-                recover=recover,
-            )
-        )
+        steps.append(_("start {hosts}, then run `{recover}`", hosts=", ".join(rest), recover=recover))
     return steps

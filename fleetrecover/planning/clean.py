@@ -15,6 +15,7 @@ from fleetrecover.facts import Survey
 from fleetrecover.language import _, formatted, joined
 from fleetrecover.planning.undo import where, why_unreachable
 from fleetrecover.steps import RemoveKept, RemoveRun, Stage, Step, stage
+from fleetrecover.util.run_names import short_id
 
 
 @dataclass(frozen=True)
@@ -184,7 +185,7 @@ def to_remove(survey: Survey, run: str) -> CleanPlan:
         lanes.append(lane)
         frees[node.name] = size
     stages = [
-        stage(f"clean-{lane[0].node}", _("Delete backups on {node}", node=lane[0].node), [lane]) for lane in lanes
+        stage(f"clean-{lane[0].node}", _("Delete backups of {run} on {node}", run=short_id(run), node=lane[0].node), [lane]) for lane in lanes
     ]
     return CleanPlan(run, survey.fleet.cluster, tuple(p for p in stages if p is not None), frees, tuple(notes))
 

@@ -273,7 +273,7 @@ def add_notes(ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts], b
     """Add what the operator should know before confirming."""
     note_unused_amount(ctx, bump)
     if bump:
-        ctx.notes.append(_("the revision is raised by {bump:,}, so that watchers list again", bump=bump))
+        ctx.notes.append(_("the revision is raised by {bump:,}, so that clients reload their data", bump=bump))
     else:
         ctx.notes.append(
             _(

@@ -48,8 +48,8 @@ _LEAVES_OUT = _("a host that fails is left out, if that can lose no write")
 _STOPS = _("the run stops, because it never deviates from a saved plan")
 
 
-def print_summary(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
-    """Print the plan in one line, and then its consequences."""
+def print_summary(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *, whole: bool = False) -> None:
+    """Print the plan in one line, and then its consequences. `whole` adds what happens if a host fails."""
     verdict = diagnosis.verdict
     headline = _(
         "Cluster {cluster}: {verdict}. Plan {run}: {goal}.",
@@ -59,7 +59,7 @@ def print_summary(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan
         goal=_goal(plan),
     )
     prose(out, headline, then="  ", style=f"bold {COLOURS[verdict]}")
-    for label, lines in consequences(survey, diagnosis, plan):
+    for label, lines in consequences(survey, diagnosis, plan, whole=whole):
         print_labelled(out, label, lines)
 
 
@@ -69,8 +69,9 @@ def print_risks(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan) 
     print_labelled(out, _("Rollback"), [_rollback(plan)])
 
 
-def consequences(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> list[tuple[str, list[str]]]:
-    """Return the labelled lines of the summary."""
+def consequences(survey: Survey, diagnosis: Diagnosis, plan: Plan, *, whole: bool = True) -> list[tuple[str, list[str]]]:
+    """Return the labelled lines of the summary. Only the `whole` one says what happens if a host fails."""
+    shows_failure = whole and _has_other_hosts(survey, plan)
     return [
         (_("Data loss"), data_loss(survey, diagnosis, plan.lost_objects)),
         *((label, [text]) for label, text in (*prompt_rows(plan.lost_objects), *lock_rows(plan.leased))),
@@ -78,7 +79,7 @@ def consequences(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> list[tuple
         (_("Downtime"), [downtime(survey, plan)]),
         *_salvage(survey, plan),
         (_("Changes"), [joined("; ", [_changes(plan), *_installations(survey, plan)])]),
-        *([(_("On failure"), [_STOPS if plan.exact else _LEAVES_OUT])] if _has_other_hosts(survey, plan) else []),
+        *([(_("On failure"), [_STOPS if plan.exact else _LEAVES_OUT])] if shows_failure else []),
         *((_("Left out"), [formatted("{}: {}", hosts, why)]) for hosts, why in left_out_rows(plan)),
         *((_("Note"), [note]) for note in plan.notes),
         (_("Rollback"), [_rollback(plan)]),
@@ -188,7 +189,7 @@ def downtime(survey: Survey, plan: Plan | RestorePlan | UndoPlan) -> str:
     return _("none (the cluster stays available)") if survey.healthy else _("none added (the cluster is already down)")
 
 
-def restore_word(survey: Survey, plan: RestorePlan) -> tuple[tuple[str, str], ...]:
+def restore_word(survey: Survey, plan: RestorePlan, *, whole: bool = True) -> tuple[tuple[str, str], ...]:
     """Return a restore's summary: what is restored, the data loss and the downtime."""
     chosen = plan.chosen
     known = [(node.status.revision, node.status.commit) for node in survey.nodes if node.status is not None]
@@ -217,7 +218,7 @@ def restore_word(survey: Survey, plan: RestorePlan) -> tuple[tuple[str, str], ..
         *lock_rows(plan.leased),
         (_("Downtime"), downtime(survey, plan)),
         *((_("Changes"), text) for text in _installations(survey, plan)),
-        *([(_("On failure"), _LEAVES_OUT)] if _has_other_hosts(survey, plan) else []),
+        *([(_("On failure"), _LEAVES_OUT)] if whole and _has_other_hosts(survey, plan) else []),
         (
             _("Rollback"),
             _("`fleetrecover undo {run}` (discards writes made after the restore)", run=short_id(plan.run)),

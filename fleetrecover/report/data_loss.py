@@ -12,7 +12,7 @@ from fleetrecover.diagnosis.advice import is_content_chosen
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.rules.replicas import POSSIBLE_LOSS
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.language import _, ngettext
+from fleetrecover.language import _, joined, ngettext
 from fleetrecover.survivor.choice import CONDITION, Choice, ProofKind
 from fleetrecover.survivor.loss import LossWindow, loss_window
 
@@ -49,7 +49,7 @@ def data_loss(survey: Survey, diagnosis: Diagnosis, losses: Losses | None = None
     )
     result = _("yes (you chose the survivor)") if chosen else possible
     outdated = [_("This data is outdated: {removal}.", removal=choice.outdated)] if choice.outdated else []
-    return [result, *chosen, *outdated, *_damage(choice), window.text, *_reasons(survey, diagnosis, choice, window)]
+    return [result, *chosen, *outdated, *_damage(choice), *_at_risk(survey, diagnosis, choice, window)]
 
 
 def _of_a_start(survey: Survey, diagnosis: Diagnosis) -> list[str]:
@@ -116,15 +116,21 @@ def _damage(choice: Choice) -> list[str]:
     return [_("On {survivor}, {loss}.", survivor=choice.survivor, loss=loss) for loss in choice.damage]
 
 
-def _reasons(survey: Survey, diagnosis: Diagnosis, choice: Choice, window: LossWindow) -> list[str]:
+def _at_risk(survey: Survey, diagnosis: Diagnosis, choice: Choice, window: LossWindow) -> list[str]:
+    """Say which writes may be lost: by their time if that is known, or else by the data that is missing."""
     if not choice.missing:
-        return [_("Reason: {doubt}.", doubt=doubt) for doubt in choice.doubts if not choice.damage]
+        return [window.text, *(_("Reason: {doubt}.", doubt=doubt) for doubt in choice.doubts if not choice.damage)]
     present = {member.label for member in diagnosis.seats if member.host and survey.node(member.host).has_member}
-    if present.issuperset(choice.missing):
-        return []
-    which = _("Any writes committed without {survivor} are lost.", survivor=choice.survivor)
+    absent = [label for label in choice.missing if label not in present]
+    if not absent:
+        return [window.text]
+    which = _(
+        "The data of {hosts} is missing, so {survivor} may lack the last writes.",
+        hosts=joined(", ", absent),
+        survivor=choice.survivor,
+    )
     reattach = _("If a missing disk still exists, reattach it before you recover.")
-    return [which, reattach] if window.last_write is None else [reattach]
+    return [which if window.last_write is None else window.text, reattach]
 
 
 def after_recovery(choice: Choice | None, window: LossWindow | None = None) -> Sequence[str]:

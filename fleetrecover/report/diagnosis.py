@@ -372,6 +372,6 @@ def print_question(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Pla
 
     def show(to: Console, cut: Cut) -> None:
         _print_findings(to, diagnosis, findings, cut, f"fleetrecover diagnose{diagnosis.options} -v")
-        print_summary(to, survey, diagnosis, plan)
+        print_summary(to, survey, diagnosis, plan, whole=whole)
 
     fitting(out, show, of_findings(findings, WHOLE))

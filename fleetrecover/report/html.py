@@ -140,6 +140,8 @@ def _figures(report: Mapping[str, Any]) -> list[tuple[str, str]]:
         "seconds_to_whole": _("seconds until complete"),
         "hash_equal": _("equal hash on all members"),
     }
+    if len(report.get("members") or ()) == 1:  # there was nothing to compare
+        del named["hash_equal"]
     words = {True: _("yes"), False: _("no")}
     rows = [(title, report[key]) for key, title in named.items() if report.get(key) is not None]
     rows = [(title, words[value] if isinstance(value, bool) else str(value)) for title, value in rows]

@@ -9,8 +9,10 @@ from fleetrecover.planning.plan import RevisionAction, RevisionChange
 def revision_summary(change: RevisionChange) -> str:
     """Return one line for the confirmation prompt."""
     match change.action:
+        case RevisionAction.RAISE if change.requested:
+            return _("raised by {bump:,}, so that Kubernetes and other clients reload their data", bump=change.bump)
         case RevisionAction.RAISE:
-            return _("raised by {bump:,}, so that watchers list again", bump=change.bump)
+            return _("raised, so that Kubernetes and other clients reload their data")
         case RevisionAction.NONE:
             return "unchanged"
     return _("not raised: it may fall, so watchers need a restart")

@@ -255,7 +255,8 @@ def saved_document(cluster: str, saved: SavedSnapshot) -> dict[str, Any]:
 
 def print_restore_plan(out: Console, survey: Survey, plan: RestorePlan, *, commands: bool) -> None:
     """Print one line per stage, or every step's commands with `commands`, then the summary above the prompt."""
-    stages = [*plan.stages, *([plan.closing] if plan.closing else [])]
+    # The closing stage has no line in the progress, whose numbers must be the same.
+    stages = [*plan.stages, *([plan.closing] if plan.closing and (commands or not plan.stages) else [])]
 
     def show(to: Console, cut: Cut) -> None:
         print_stages(to, stages, steps=not cut.steps, commands_of=survey.fleet if commands else None)
@@ -266,7 +267,7 @@ def print_restore_plan(out: Console, survey: Survey, plan: RestorePlan, *, comma
         if commands:
             print_all(to, plan.lost_objects)
             print_leased(to, plan.leased)
-        print_lines(to, restore_word(survey, plan))
+        print_lines(to, restore_word(survey, plan, whole=commands))
 
     fitting(out, show, iter(()) if commands else iter((Cut(steps=True),)))
 

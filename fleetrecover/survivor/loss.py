@@ -53,7 +53,7 @@ class LossWindow:
         """The window as one sentence."""
         start, end = self.bounds
         if start is None:
-            return _("The loss window is unknown (it needs Kubernetes Leases and intact data).")
+            return _("The time of any lost writes is unknown.")
         if end is None:
             return _("Writes after {start} may be lost.", start=iso(start))
         first, last = iso(start).removesuffix(" UTC"), iso(end)

@@ -192,6 +192,15 @@ def test_the_help_groups_commands_by_task_and_hides_aliases(capsys: pytest.Captu
     assert hidden and not set(hidden) & set(re.findall(r"(?m)^  (\S+)", listed))
 
 
+def test_the_help_of_recover_has_its_main_options_first_and_every_option_once(capsys) -> None:
+    assert root.run(["recover", "--help"]) == 0
+    sections = [re.findall(r"(?m)^  (?:-\w, )?(--\S+)", each) for each in capsys.readouterr().out.split("\n\n")]
+    main, *others = filter(None, sections)
+    assert main == ["--from", "--dead", "--dry-run", "--yes"] and max(map(len, others)) <= 6
+    options = [max(each.opts, key=len) for each in root.program().commands["recover"].params]
+    assert sorted(sum(others, main)) == sorted([*options, "--help"])
+
+
 @pytest.mark.parametrize(
     ("typed", "code", "answer"),
     [

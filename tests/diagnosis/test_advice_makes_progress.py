@@ -121,8 +121,8 @@ def test_a_reachable_member_is_repaired_while_another_is_unreachable() -> None:
 def test_an_unreachable_host_that_is_not_a_member_is_awaited() -> None:
     remedy, advice, following = told(serving(1, 2, listed=(1, 2)))
     assert remedy is Remedy.NONE
-    assert "bring etcd3 back (an empty disk is fine), then `fleetrecover recover` adds it" in advice
-    assert "--dead" not in following and "bring back etcd3" in following
+    assert "start etcd3 (keep its disk if you can), then `fleetrecover recover` adds it" in advice
+    assert "--dead" not in following and "start etcd3" in following
 
 
 # --- words that can be typed ---

@@ -132,7 +132,7 @@ def test_the_readmes_command_is_the_whole_job_with_two_machines_off(newcomer, tm
     assert (done.code, done.asked) == (10, (HOST_KEYS, LOGIN, LOGIN, DEAD, CONFIRM))
     assert lab.client().verify(written, "etcd1").whole
     assert "fleetrecover recover --dead node3" in commands_in(done.text)
-    lines = done.screen[next(at for at, line in enumerate(done.screen) if line.startswith("Wrote ")) - 1 :]
+    lines = done.screen[next(at for at, line in enumerate(done.screen) if line.startswith("Found ")) - 1 :]
     assert len(lines) <= 40, "without the prompts for the host key and the password"
     before, __, after = "\n".join(lines).partition(" to continue: ")
     assert [" ".join(part.split()).count("second cluster") for part in (before, after)] == [1, 1]

@@ -197,10 +197,10 @@ def test_a_cluster_with_a_dead_member_names_it_and_the_next_command() -> None:
     assert (told.exit_code, told.missing) == (10, ("n3",))
     assert told.next == (
         "The cluster is available on only 2 of 3 members. "
-        "Left to do: (1) bring back n3 (an empty disk is fine), then run `fleetrecover recover`."
+        "Left to do: (1) start n3, then run `fleetrecover recover`. Keep its disk if you can: it may hold lost writes."
     )
     assert reduced_cluster_advice(("etcd2", "etcd3"), 3).startswith(
-        "The cluster is available on only one member. Left to do, one host at a time, or etcd2, etcd3 can form"
+        "The cluster is available on only one member. Together, etcd2, etcd3 can form a second cluster. Next, start one"
     )
 
 

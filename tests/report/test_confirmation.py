@@ -41,10 +41,7 @@ def test_a_proven_choice_names_the_condition_of_its_proof():
 def test_an_unproven_choice_without_leases_states_no_window():
     loss = summary(*fleet(5), proof=ProofKind.BEST, missing=("n2", "n3"))["Data loss"]
     assert loss.startswith("possible (best available, not proven complete)")
-    assert (
-        "The loss window is unknown (it needs Kubernetes Leases and intact data). Any writes committed without n1 are lost."
-        in loss
-    )
+    assert "The data of n2, n3 is missing, so n1 may lack the last writes. If a missing disk" in loss
 
 
 def test_an_unproven_choice_with_every_wal_gives_its_reason():
@@ -74,3 +71,10 @@ def test_a_healthy_member_that_is_stopped_is_named():
     fence = next(step for step in stage.steps if isinstance(step, Fence))
     plan = replace(plan, stages=(Stage(stage.name, stage.title, ((replace(fence, node="n2"),),)),))
     assert summary(survey, diagnose(survey, RecoverOptions()), plan)["Downtime"] == "etcd is stopped on n2"
+
+
+@pytest.mark.parametrize("whole", [False, True])
+def test_only_the_verbose_summary_says_what_happens_if_a_host_fails(whole):
+    screen = Screen(80)
+    print_summary(screen.out, *fleet(3), whole=whole)
+    assert ("On failure:" in screen.text) is whole

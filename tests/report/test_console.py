@@ -192,7 +192,7 @@ def test_advice_shared_by_several_findings_is_printed_once() -> None:
     screen = Screen(160)
     judging.print_diagnosis(screen.out, *fleet(5)[:2], whole=True)
     assert screen.text.count("if a missing member's disk") == 1
-    assert screen.text.count("warning The loss window is unknown") == 1
+    assert screen.text.count("warning The time of any lost writes is unknown") == 1
 
 
 def test_the_outline_names_each_node_once() -> None:

@@ -40,8 +40,8 @@ def test_dead_hosts_take_one_line_and_fail_no_check_on_the_screen(terminal):
     text = shown(report, terminal=terminal)
     assert text.startswith("Verify: 7 of 7 checks passed. Declared dead, and not checked: n2, n3\n")
     assert not re.search("unknown|unreachable|hashes match|clean", text)
-    assert text.index("Report:") < text.index("Recovered:") < text.index("1. bring back")
-    assert re.findall(r"(?m)^\d\. bring back [^(]*", text) == ["1. bring back only n2 ", "2. bring back n3 "]
+    assert text.index("Report:") < text.index("Recovered:") < text.index("1. start") < text.index("Keep their disks")
+    assert re.findall(r"(?m)^\d\. start [^,]*", text) == ["1. start only n2", "2. start n3"]
     assert "n2, n3 can form a second cluster" in text
     assert report.exit_code == 10
     assert [check["status"] for check in report_document(report)["checks"]].count("unknown") == 4
@@ -103,7 +103,7 @@ def test_diagnose_tells_the_way_back_in_the_words_of_the_last_screen():
     world, report = without("n2", "n3")
     survey, options = world.survey(), RecoverOptions(dead=frozenset({"n2", "n3"}))
     found = combine(survey, diagnose(survey, options), wish=options)
-    assert "bring back only n2" in found.next
+    assert "start only n2" in found.next
     assert found.next.partition(". ")[2] == report.next.partition(". ")[2]
     assert [each.message for each in found.diagnosis.findings if "restart policies" in each.message] == []
 

@@ -64,7 +64,7 @@ BETWEEN = "Writes between 2026-01-02 11:58:17 and 11:58:51 UTC may be lost."
         (
             chief(*SIGNS, renewed=None),
             (ended(2, AFTER),),
-            "The loss window is unknown (it needs Kubernetes Leases and intact data).",
+            "The time of any lost writes is unknown.",
         ),
     ],
     ids=[

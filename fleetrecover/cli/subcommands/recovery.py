@@ -15,6 +15,7 @@ import typer
 from fleetrecover.cli._source import ClusterName, ClusterSource, Gateway, Group, Instance, Key, Sudo, key_file
 from fleetrecover.cli._written import WrittenInventory, inventory_from, open_fleet_with_cache
 from fleetrecover.cli.context import ask, ask_etcd_password, environment, open_fleet, print_json, say, settings
+from fleetrecover.cli.group import RecoverCommand
 from fleetrecover.cli.params import (
     AcceptDamage,
     BaseFile,
@@ -295,7 +296,7 @@ PlanFile = Annotated[
 ]
 
 
-@app.command()
+@app.command(cls=RecoverCommand)
 def recover(
     dead: Dead = None,
     survivor: Survivor = None,

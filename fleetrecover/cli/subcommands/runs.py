@@ -214,7 +214,8 @@ def _means(
     agreed: dict[str, Any] = {}
 
     def confirm(survey: Any, plan: Any) -> None:
-        planned(plan)
+        if len(of) < 2:  # the progress of several runs has no numbers, which would start again with each
+            planned(plan)
         if plan.run in agreed and plan.frees.keys() <= agreed[plan.run].frees.keys():
             return  # else a node is back, whose backups have not been shown
         later = of[of.index(plan.run) + 1 :] if len(of) > 1 else ()

@@ -262,7 +262,7 @@ def unreachable_host_finding(survey: Survey, node: NodeFacts) -> Finding:
     fix = (
         _restore_access(survey, node)
         if ssh_responds(node)
-        else _("bring {node} back (an empty disk is fine)", node=node.name)
+        else _("start {node} (keep its disk if you can)", node=node.name)
     )
     return NON_MEMBER_UNREACHABLE.on(node.name, cause=cause(survey, node), fix=fix)
 

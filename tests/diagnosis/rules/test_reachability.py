@@ -208,7 +208,7 @@ def test_the_advice_for_an_unreachable_non_member_or_survivor_is_to_bring_it_bac
     brings = "then `fleetrecover recover` adds it"
     assert told(unreachable_host_finding(there, unreachable_node(3))) == (
         "host-not-member",
-        f"bring etcd3 back (an empty disk is fine), {brings}",
+        f"start etcd3 (keep its disk if you can), {brings}",
         True,
     )
     assert told(unreachable_host_finding(there, CLOSED)) == ("host-not-member", f"{LET_IN}, {brings}", True)
