@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from fleetrecover.cluster.histories import discarded_for_survivor
+from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.diagnosis.advice import is_content_chosen
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.rules.replicas import POSSIBLE_LOSS
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.language import _, ngettext
+from fleetrecover.language import _, joined, ngettext
 from fleetrecover.survivor.choice import CONDITION, Choice, ProofKind
 from fleetrecover.survivor.loss import LossWindow, loss_window
 
@@ -21,10 +22,12 @@ def rests_on_survivor(diagnosis: Diagnosis) -> bool:
     return diagnosis.remedy is Remedy.RESET or any(finding.code == POSSIBLE_LOSS.code for finding in diagnosis.findings)
 
 
-def data_loss(survey: Survey, diagnosis: Diagnosis) -> list[str]:
-    """Return the result first, then one sentence for each fact behind it."""
+def data_loss(survey: Survey, diagnosis: Diagnosis, losses: Losses | None = None) -> list[str]:
+    """Return the result first, then one sentence for each fact behind it. `losses` are the plan's, if they were listed."""
     choice = diagnosis.choice
     replaced = _replaced_by_choice(survey, diagnosis)
+    if replaced and losses is not None and all(node.name in losses.backed_up for node in replaced):
+        return [_("none. The data of {hosts} is backed up first.", hosts=", ".join(node.name for node in replaced))]
     if replaced:
         return [_("yes (you chose the survivor)"), *_other_content(survey, diagnosis, replaced)]
     rests = choice is not None and rests_on_survivor(diagnosis)
@@ -46,7 +49,7 @@ def data_loss(survey: Survey, diagnosis: Diagnosis) -> list[str]:
     )
     result = _("yes (you chose the survivor)") if chosen else possible
     outdated = [_("This data is outdated: {removal}.", removal=choice.outdated)] if choice.outdated else []
-    return [result, *chosen, *outdated, *_damage(choice), window.text, *_reasons(survey, diagnosis, choice, window)]
+    return [result, *chosen, *outdated, *_damage(choice), *_at_risk(survey, diagnosis, choice, window)]
 
 
 def _of_a_start(survey: Survey, diagnosis: Diagnosis) -> list[str]:
@@ -113,15 +116,21 @@ def _damage(choice: Choice) -> list[str]:
     return [_("On {survivor}, {loss}.", survivor=choice.survivor, loss=loss) for loss in choice.damage]
 
 
-def _reasons(survey: Survey, diagnosis: Diagnosis, choice: Choice, window: LossWindow) -> list[str]:
+def _at_risk(survey: Survey, diagnosis: Diagnosis, choice: Choice, window: LossWindow) -> list[str]:
+    """Say which writes may be lost: by their time if that is known, or else by the data that is missing."""
     if not choice.missing:
-        return [_("Reason: {doubt}.", doubt=doubt) for doubt in choice.doubts if not choice.damage]
+        return [window.text, *(_("Reason: {doubt}.", doubt=doubt) for doubt in choice.doubts if not choice.damage)]
     present = {member.label for member in diagnosis.seats if member.host and survey.node(member.host).has_member}
-    if present.issuperset(choice.missing):
-        return []
-    which = _("Any writes committed without {survivor} are lost.", survivor=choice.survivor)
+    absent = [label for label in choice.missing if label not in present]
+    if not absent:
+        return [window.text]
+    which = _(
+        "The data of {hosts} is missing, so {survivor} may lack the last writes.",
+        hosts=joined(", ", absent),
+        survivor=choice.survivor,
+    )
     reattach = _("If a missing disk still exists, reattach it before you recover.")
-    return [which, reattach] if window.last_write is None else [reattach]
+    return [which if window.last_write is None else window.text, reattach]
 
 
 def after_recovery(choice: Choice | None, window: LossWindow | None = None) -> Sequence[str]:

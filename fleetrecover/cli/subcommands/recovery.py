@@ -7,16 +7,15 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
 from dataclasses import asdict, replace
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from fleetrecover.cli._questions import unless_all_of
 from fleetrecover.cli._source import ClusterName, ClusterSource, Gateway, Group, Instance, Key, Sudo, key_file
 from fleetrecover.cli._written import WrittenInventory, inventory_from, open_fleet_with_cache
-from fleetrecover.cli.context import ask, confirmed, environment, open_fleet, print_json, say, settings
+from fleetrecover.cli.context import ask, ask_etcd_password, environment, open_fleet, print_json, say, settings
+from fleetrecover.cli.group import RecoverCommand
 from fleetrecover.cli.params import (
     AcceptDamage,
     BaseFile,
@@ -40,9 +39,8 @@ if TYPE_CHECKING:
     from fleetrecover.cluster.options import RecoverOptions
     from fleetrecover.diagnosis.result import Diagnosis
     from fleetrecover.facts import Survey
-    from fleetrecover.flows.observe import Confirm
     from fleetrecover.flows.trial import Trial
-    from fleetrecover.model import Fleet, Transport
+    from fleetrecover.model import Transport
     from fleetrecover.planning.plan import Plan
     from fleetrecover.records.saved_plan import SavedPlan
 
@@ -107,7 +105,6 @@ def diagnose(
             )
         raise typer.Exit(diagnose_file(origin, recover_options(dead, survivor, base=base, accept_damage=accept_damage)))
     from fleetrecover.cluster.options import Remedy
-    from fleetrecover.diagnosis.diagnose import diagnose as judge
     from fleetrecover.flows._lost_writes import with_lost_keys
     from fleetrecover.flows.observe import concluded, survey_for
     from fleetrecover.records.documents import diagnosis_document
@@ -118,7 +115,7 @@ def diagnose(
         found, options = survey_for(
             fleet, transport, recover_options(dead, survivor, base=base, accept_damage=accept_damage)
         )
-        diagnosis = concluded(found, judge(found, options), transport, options).diagnosis
+        diagnosis = concluded(found, _diagnosis_of(found, options), transport, options).diagnosis
         diagnosis = with_lost_keys(found, transport, advised(fleet, transport, found, diagnosis))
         trials = tried(found, diagnosis, transport) if trial else []
     if settings.by_hand is not None and diagnosis.cause is not None:
@@ -139,6 +136,17 @@ def diagnose(
         for each in trials:
             _print_trial(each)
     raise typer.Exit(diagnosis.verdict.exit_code)
+
+
+def _diagnosis_of(found: Survey, options: RecoverOptions) -> Diagnosis:
+    """Diagnose a survey. If etcd needs a user, ask for the password first."""
+    from fleetrecover.diagnosis.diagnose import diagnose as judge
+    from fleetrecover.diagnosis.rules.members import needs_etcd_user
+
+    diagnosis = judge(found, options)
+    if needs_etcd_user(diagnosis.findings):
+        ask_etcd_password()
+    return diagnosis
 
 
 @contextmanager
@@ -288,7 +296,7 @@ PlanFile = Annotated[
 ]
 
 
-@app.command()
+@app.command(cls=RecoverCommand)
 def recover(
     dead: Dead = None,
     survivor: Survivor = None,
@@ -344,7 +352,8 @@ def recover(
         image=image,
         bump_revision=bump_revision,
     )
-    with nullcontext() if origin is None else inventory_from(replace(source, key=key_file(key))) as written:
+    has_inventory = origin is None or settings.connection is not None  # a command that starts over has written it
+    with nullcontext() if has_inventory else inventory_from(replace(source, key=key_file(key))) as written:
         if dry_run:
             _plan(options, written=written)
         else:
@@ -368,19 +377,14 @@ def _recover(
         if surveyed is None:
             begin_survey(fleet, transport, memory)
         # These imports run while the nodes respond.
+        from fleetrecover.cli.next_command import recover_on_terminal
         from fleetrecover.flows.recover import recover as run
         from fleetrecover.records.documents import report_document
         from fleetrecover.report.console import print_report
 
         env = environment(fleet, transport, yes, memory=memory)
-        try:
-            report = run(env, options, agreed=agreed)
-        except Undetermined as refusal:
-            may_ask = yes is None and agreed is None and not settings.json and sys.stdin.isatty()
-            if not (may_ask and refusal.silent and _declares_dead(fleet, refusal)):
-                raise
-            warned = replace(env, confirm=partial(_confirm_after_warning, env.confirm))
-            report = run(warned, replace(options, dead=options.dead | set(refusal.silent)))
+        is_attended = yes is None and agreed is None and not settings.json and sys.stdin.isatty()
+        report = recover_on_terminal(env, options) if is_attended else run(env, options, agreed=agreed)
     if settings.json:
         print_json(report_document(report))
     else:
@@ -388,41 +392,17 @@ def _recover(
     raise typer.Exit(report.exit_code)
 
 
-def _declares_dead(fleet: Fleet, refusal: Undetermined) -> bool:
-    """Ask whether the silent hosts, which alone block the recovery, are dead. Only all their names are a yes."""
-    for reason in refusal.reasons:
-        say(reason)
-    say(
-        _(
-            "If etcd still runs there, or starts there later, it makes a second cluster. Go on only if {hosts} will stay "
-            "powered off until the last screen.",
-            hosts=", ".join(refusal.silent),
-        )
-    )
-    hosts = [fleet.host(name) for name in refusal.silent]
-    return confirmed(_("Type their names to declare them dead: "), partial(unless_all_of, hosts))
-
-
-def _confirm_after_warning(confirm: Confirm, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
-    """Show the plan without the note on a second cluster, of which the question for the dead hosts has just warned."""
-    from fleetrecover.planning.left_out import second_cluster_note
-
-    note = second_cluster_note(plan.second_cluster)
-    confirm(survey, diagnosis, replace(plan, notes=tuple(each for each in plan.notes if each != note)))
-
-
 @app.command()
 def verify() -> None:
     """Check that the cluster is healthy and has no harmful leftovers (read only). Exit code 0, or diagnose's."""
     from fleetrecover.cluster.options import RecoverOptions
-    from fleetrecover.diagnosis.diagnose import diagnose as judge
     from fleetrecover.flows.observe import concluded, survey_for
     from fleetrecover.records.documents import judgement_document
     from fleetrecover.report.console import print_verified
 
     with open_fleet() as (fleet, transport):
         found, options = survey_for(fleet, transport, RecoverOptions())
-        conclusion = concluded(found, judge(found, options), transport, options)
+        conclusion = concluded(found, _diagnosis_of(found, options), transport, options)
     if settings.json:
         rest = {"cluster": fleet.cluster, "verdict": conclusion.verdict.value, "missing": list(conclusion.missing)}
         print_json(judgement_document(conclusion.judgement) | rest | {"next": conclusion.next})
