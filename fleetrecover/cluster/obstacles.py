@@ -9,7 +9,7 @@ from fleetrecover.cluster.certificates import files_missing
 from fleetrecover.cluster.distributions import lacks_binaries, server_of
 from fleetrecover.commands import node_programs
 from fleetrecover.commands.paths import spare_root
-from fleetrecover.facts import Certificate, Container, NodeFacts, Survey
+from fleetrecover.facts import Certificate, Container, NodeFacts, Supervisor, SupervisorKind, Survey
 from fleetrecover.runtime import named_by_unit
 from fleetrecover.util.timestamps import seconds
 
@@ -19,6 +19,8 @@ SPACE_MARGIN = 64 * 1024 * 1024
 """The bytes that etcd preallocates for a WAL segment."""
 _RECORD_SPACE = 1 << 20
 _EMPTY_REVISION = 1
+_BRINGS_ETCD = ("etcd", "compose", "kubelet", "k3s", "rke2")
+"""The words in a unit or cron line that may start an etcd."""
 
 
 def is_read_only(node: NodeFacts) -> bool:
@@ -28,13 +30,19 @@ def is_read_only(node: NodeFacts) -> bool:
 
 
 def is_full(node: NodeFacts) -> bool:
-    """Return whether etcd has exited with an error on a filesystem that has no room for it."""
-    return bool(node.last_error) and _lacks_space(node)
+    """Return whether the filesystem has no room for an etcd that has exited with an error, or has yet to create its files.
+
+    The free space alone does not rule out an etcd that has its files, because root may write in a reserve beyond it.
+    """
+    data = node.data
+    is_empty = data is not None and not data.has_member and not data.forbidden and data.absent is None
+    is_staging = any(run_dir.moved for run_dir in node.open_keeps())  # the run reuses the space of its own copies
+    return ((is_empty and not is_staging) or bool(node.last_error)) and _lacks_space(node)
 
 
 def _lacks_space(node: NodeFacts) -> bool:
     data = node.data
-    if data is None or not data.exists:
+    if data is None:
         return False
     return min(data.free, data.wal_free if data.wal else data.free) < SPACE_MARGIN
 
@@ -133,8 +141,17 @@ def cannot_write(node: NodeFacts) -> bool:
 
 def is_bystander(node: NodeFacts, run: str) -> bool:
     """Return whether a run has to leave a host untouched, and safely can: no etcd runs there, and nothing would start one."""
-    may_start = any(each.armed for each in node.containers) or any(s.active or s.enabled for s in node.starters)
+    is_armed = any(each.armed for each in node.containers)
+    may_start = is_armed or any(_may_start_etcd(each, node) for each in node.starters)
     return cannot_write(node) and node.keep(run) is None and not may_start and node.starters_problem is None
+
+
+def _may_start_etcd(starter: Supervisor, node: NodeFacts) -> bool:
+    """A survey lists every unit that mentions a container runtime, including the runtime's own daemon."""
+    if not (starter.active or starter.enabled):
+        return False
+    words = (*_BRINGS_ETCD, *(each.given_name for each in node.containers))
+    return starter.kind is SupervisorKind.ENGINE or any(word in f"{starter.name} {starter.commands}" for word in words)
 
 
 def not_supplied(paths: Sequence[str], supplied: Sequence[str]) -> tuple[str, ...]:

@@ -55,4 +55,5 @@ class RecoverOptions:
     # What the operator has confirmed. A plan that is made again after the fence keeps to it.
     confirmed_remedy: Remedy | None = field(default=None, kw_only=True)
     confirmed_bump: int = field(default=0, kw_only=True)
+    confirmed_left_out: tuple[tuple[str, str], ...] = field(default=(), kw_only=True)  # (host, its obstacle)
     confirmed_survivor: str | None = field(default=None, kw_only=True)  # unlike `survivor`, it only breaks a tie

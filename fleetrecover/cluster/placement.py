@@ -1,4 +1,4 @@
-"""Finds members that run on another host than their peer URL names, and the URL changes that fix this.
+"""Finds members that their peers cannot reach, because of a closed port or a wrong peer URL, and the URL changes.
 
 After disks or addresses were swapped, each etcd runs as the member in its data, at an address where its peers expect
 another id ("ID mismatch"). Such a member is heard only over connections that it opens to correctly placed members. Two
@@ -12,9 +12,10 @@ from dataclasses import dataclass
 
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.members import ClusterMember, addresses_of, host_of_url, own_id, port_of_url, quorum, voting
-from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.facts import AWAITS_QUORUM, NodeFacts, PeerPort, Survey
 
 _LOOPBACK = frozenset({"localhost", "127.0.0.1", "::1"})
+_EVERY_ADDRESS = ("0.0.0.0", "::")
 
 
 @dataclass(frozen=True)
@@ -48,7 +49,7 @@ def misplaced(
 
     An address that is not in the inventory may be a second interface of the right host. It counts only if the instance
     advertises another one, and the host is either in `sole` (a survivor that is alone after its reset) or, unless
-    `sure` is set, unhealthy.
+    `sure` is set, unhealthy. On the same terms, an address of the right host counts if etcd does not listen there.
     """
     found = []
     for member in seats:
@@ -68,9 +69,27 @@ def misplaced(
             local or node.name in sole or (not sure and not node.healthy and not {*wanted} & {*member.peer_urls})
         )
         elsewhere = not named & addresses_of(node) and (bool(others) or moved)
-        if elsewhere or are_temporary_urls(member.peer_urls):
+        listens = any(_may_lead_to(survey, node, url, is_sole=node.name in sole) for url in member.peer_urls)
+        if elsewhere or (moved and not listens) or are_temporary_urls(member.peer_urls):
             found.append(MisplacedMember(member, node.name, tuple(others) or tuple(sorted(named)), wanted))
     return tuple(found)
+
+
+def _may_lead_to(survey: Survey, node: NodeFacts, url: str, *, is_sole: bool) -> bool:
+    """Return whether a peer could reach the node's etcd at a URL, judging by what etcd advertises and listens on.
+
+    A NAT may forward an address that is not the host's own. A member that `is_sole` can lose no peer by a new URL, so it
+    does not rely on that.
+    """
+    own = own_container(survey, node)
+    if own is None or own.config is None or own.network != "host" or url in own.peer_urls:
+        return True
+    address, scheme, port = host_of_url(url), url.partition("://")[0], port_of_url(url)
+    if not is_sole and address not in {*node.addresses, *map(host_of_url, own.peer_urls)}:
+        return True
+    if address in map(host_of_url, own.peer_urls):  # only the scheme or the port has changed
+        return (scheme, port) in {(each.partition("://")[0], port_of_url(each)) for each in own.config.listen_peer_urls}
+    return not {address, *_EVERY_ADDRESS}.isdisjoint(map(host_of_url, own.config.listen_peer_urls))
 
 
 def displaced(
@@ -178,3 +197,42 @@ def can_elect(survey: Survey, seats: Sequence[ClusterMember], ready: Sequence[st
         return hears and ends == sorted(ends)
 
     return any(sum(votes(voter, stands) for voter in ready) >= need for stands in ready)
+
+
+def closed_port(survey: Survey, source: NodeFacts, target: NodeFacts) -> PeerPort | None:
+    """Return the peer port of `target` if something between the hosts keeps `source` from connecting to it."""
+    port = next((each for each in source.ports if each.name == target.name), None)
+    own = own_container(survey, target)
+    if port is None or own is None:
+        return None
+    # The probe ran on the host, where the names and addresses of a container network mean nothing.
+    if own.network != "host" and port.address != target.host.address:
+        return None
+    if port.answer == "silent":
+        # Docker forwards a published port only while its container runs, and a firewall may drop the rest.
+        return port if target.up or own.network == "host" else None
+    waits = target.status_problem is not None and target.status_problem.kind == AWAITS_QUORUM
+    listens = target.status is not None or waits
+    return port if port.answer == "refused" and listens else None
+
+
+def ports_between(survey: Survey, node: NodeFacts, peer: NodeFacts) -> tuple[PeerPort, ...]:
+    """Return the closed ports that cut a host off from a peer; empty if one may be able to connect to the other.
+
+    One direction is enough for etcd: a member both sends and receives over connections that it has opened. A host
+    without an instance has no port to test, so its own attempt decides.
+    """
+    outward, inward = closed_port(survey, node, peer), closed_port(survey, peer, node)
+    if outward is None or (inward is None and node.containers):
+        return ()
+    return (outward, inward) if inward is not None else (outward,)
+
+
+def port_against_join(survey: Survey, node: NodeFacts, contact: NodeFacts) -> PeerPort | None:
+    """Return a closed port that a join needs: the joiner's, for its data, or that of the only member, for the member list."""
+    directions = [(contact, node)] if len(survey.healthy) > 1 else [(contact, node), (node, contact)]
+    for source, target in directions:
+        may_hang = bool(target.living) and target.status is None  # then its port falls silent without any firewall
+        if not may_hang and (port := closed_port(survey, source, target)) is not None:
+            return port
+    return None

@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
-from fleetrecover.etcd._log_text import shortened
+from fleetrecover.etcd._log_text import FORGOTTEN, shortened
 from fleetrecover.etcd.output import LogLevel, LogRecord, plain_line, read_logs
 
 WINDOW = 300.0
@@ -114,6 +114,11 @@ def _was_removed(records: Sequence[LogRecord]) -> bool:
         if _NO_MEMBER in record.text:
             return True
     return False
+
+
+def has_served_since_panic(log: str) -> bool:
+    """Return whether etcd has served after it last panicked for lack of entries. The log must have such a panic."""
+    return _SERVES in log.rpartition(FORGOTTEN)[2]
 
 
 def ends_before(log: str, started: float, now: float, utc_offset: int) -> bool:

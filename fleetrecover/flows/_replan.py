@@ -29,9 +29,13 @@ Following = tuple[Attempt, RecoverOptions]
 
 
 def as_confirmed(options: RecoverOptions, plan: Plan) -> RecoverOptions:
-    """Return the options with which a new plan keeps the remedy and the bump of this one."""
+    """Return the options with which a new plan keeps the remedy and the bump of this one, and leaves the same hosts out.
+
+    The fence can hide an obstacle: once etcd is stopped, a port that a firewall rejects answers like any other.
+    """
     bump = plan.revision.bump if plan.revision is not None else 0
-    return replace(options, confirmed_remedy=plan.remedy, confirmed_bump=bump)
+    left_out = tuple((name, plan.left_out[name]) for name in plan.unable)
+    return replace(options, confirmed_remedy=plan.remedy, confirmed_bump=bump, confirmed_left_out=left_out)
 
 
 @dataclass

@@ -9,6 +9,7 @@ from fleetrecover.cluster.distributions import server_of
 from fleetrecover.cluster.instances import derived, named_container, original_restart_policy, own_container
 from fleetrecover.cluster.members import ClusterMember, own_id
 from fleetrecover.cluster.obstacles import not_supplied
+from fleetrecover.cluster.placement import port_against_join
 from fleetrecover.cluster.replica import uninstalled_snapshot
 from fleetrecover.cluster.versions import OLDEST, image_version, survivor_version, version_of
 from fleetrecover.diagnosis.rules.hosts import obstacle
@@ -69,6 +70,8 @@ def cannot_join(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> str | 
         return itself
     if (found := obstacle(ctx.survey, node, contact)) is not None:
         return found.message
+    if why := _why_kept_out(ctx, node, contact):
+        return why
     # The contact may serve alone with such a certificate, but no other member could connect to it.
     if len(ctx.survey.healthy) == 1 and (found := next(trust_findings(ctx.survey, contact), None)) is not None:
         return found.message
@@ -88,7 +91,24 @@ def cannot_add(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> str | N
         return _("{program} has to be installed there first", program=theirs.program)
     # It fetches its certificates when it joins, so none is missing.
     found = obstacle(ctx.survey, replace(node, certificates=()))
-    return found.message if found is not None else spans_filesystems(ctx, node) or lacks_space(ctx, node, contact)
+    if found is not None:
+        return found.message
+    return _why_kept_out(ctx, node, contact) or spans_filesystems(ctx, node) or lacks_space(ctx, node, contact)
+
+
+def _why_kept_out(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> str | None:
+    """Return the closed port that keeps the node from joining, or why the confirmed plan has left it out; else None."""
+    if why := dict(ctx.options.confirmed_left_out).get(node.name):
+        return why
+    port = port_against_join(ctx.survey, node, contact)
+    if port is None:
+        return None
+    return _(
+        "{source} cannot connect to {address}:{port}, which a firewall probably blocks",
+        source=contact.name if port.name == node.name else node.name,
+        address=port.address,
+        port=port.port,
+    )
 
 
 def select_joiners(ctx: PlanContext, survivor: str) -> list[NodeFacts]:

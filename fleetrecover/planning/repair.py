@@ -20,7 +20,7 @@ from fleetrecover.cluster.leaders import leading
 from fleetrecover.cluster.members import ClusterMember, host_of_url, is_following_learner, own_id, quorum, voting
 from fleetrecover.cluster.obstacles import cannot_run
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.placement import changes, displaced, misplaced
+from fleetrecover.cluster.placement import changes, displaced, misplaced, ports_between
 from fleetrecover.cluster.replica import Replica, rebootstrapped, uninstalled_snapshot
 from fleetrecover.cluster.supervisors import units_of
 from fleetrecover.diagnosis.rules.damage import has_corrupt_alarm
@@ -361,6 +361,8 @@ def _reason_against_restart(ctx: PlanContext, node: NodeFacts, member: ClusterMe
         return _("its data belongs to another cluster")
     if cannot_run(node) or any(trust_findings(survey, node, contact)):
         return _("its etcd cannot run with its present files")
+    if ports_between(survey, node, contact):
+        return _("it is cut off from {peer}", peer=contact.name)
     if is_joining:
         return None
     if own is None:
@@ -394,6 +396,8 @@ def _restart_stage(
     if not lane and _may_restart_hung(ctx, node, member, own):
         lane.append(RestartHung(*ctx.where(node), ctx.instance_name(node)))
         title = _("Restart etcd on {node}, which runs but does not answer", node=node.name)
+    elif not lane and not member.learner and own.state == "running":
+        title = _("Wait for etcd on {node}, which already runs", node=node.name)
     if member.learner:  # it fails the health check until it is promoted
         lane += start_own_instance(ctx, node, waits_for="nothing", afresh=True)
         lane.append(Promote(*ctx.where(node), contact.name, member.peer_urls, ctx.instance_name(node)))

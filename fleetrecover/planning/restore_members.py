@@ -9,6 +9,7 @@ from fleetrecover.cluster.alarms import DEFAULT_QUOTA
 from fleetrecover.cluster.instances import derived, noun_for, own_container
 from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.obstacles import trusts_other_ca
+from fleetrecover.cluster.placement import ports_between
 from fleetrecover.diagnosis.rules.hosts import obstacle
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.etcd.membership import cluster_id, member_id
@@ -53,9 +54,9 @@ def select_targets(ctx: PlanContext, job: RestoreJob) -> list[NodeFacts]:
 
 def _able_hosts(ctx: PlanContext, job: RestoreJob, nodes: Sequence[NodeFacts]) -> list[NodeFacts]:
     """Leave out the hosts that have an obstacle. Raises Refused if that would cost every host, or one that serves now."""
-    # Hosts with different CAs cannot form one cluster. The CA that is in use counts, or else that of the old data.
+    # Hosts with different CAs, or with closed ports between them, cannot form one cluster.
     sound = [node for node in nodes if obstacle(ctx.survey, node) is None]
-    peer = max(sound, key=lambda node: _claim_to_ca(node, sound), default=None)
+    peer = max(sound, key=lambda node: _claim_to_stay(ctx, node, sound), default=None)
     refusals = {}
     for node in nodes:
         try:
@@ -72,8 +73,10 @@ def _able_hosts(ctx: PlanContext, job: RestoreJob, nodes: Sequence[NodeFacts]) -
     return [node for node in nodes if node.name not in refusals]
 
 
-def _claim_to_ca(node: NodeFacts, nodes: Sequence[NodeFacts]) -> tuple[bool, bool, int]:
-    return node.healthy, node.has_member, sum(not trusts_other_ca(node, other) for other in nodes)
+def _claim_to_stay(ctx: PlanContext, node: NodeFacts, nodes: Sequence[NodeFacts]) -> tuple[bool, bool, int]:
+    """Rank a host that serves first, then one with the old data, then the one that fits the most others."""
+    fitting = [each for each in nodes if not trusts_other_ca(node, each) and not ports_between(ctx.survey, each, node)]
+    return node.healthy, node.has_member, len(fitting)
 
 
 def _require_ready(ctx: PlanContext, job: RestoreJob, node: NodeFacts, peer: NodeFacts | None) -> None:

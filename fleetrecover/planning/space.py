@@ -179,7 +179,7 @@ def back_up_to_work_dir(
 def lacks_space(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> str | None:
     """Return why the node certainly has no space for a new member's data, or None."""
     data = node.data
-    if data is None or data.has_member is False or contact.db is None:
+    if data is None or contact.db is None:
         return None
     apart = bool(data.wal) and not data.wal_shared
     places = [(ctx.data_dir(node), data.free, contact.db.size + (0 if apart else JOIN_MARGIN))]
@@ -187,8 +187,8 @@ def lacks_space(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> str | 
     for where, free, need in places:
         if free < need:
             return _(
-                "the new data needs {needed} next to the backup, but only {free} are free there: free {missing} on "
-                "the filesystem of {location}",
+                "the new data needs {needed}, but only {free} are free there: free {missing} on the filesystem of "
+                "{location}",
                 needed=_mb(need),
                 free=_mb(free),
                 missing=_mb(need - free),

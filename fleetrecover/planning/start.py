@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from fleetrecover.cluster.distributions import server_of
 from fleetrecover.cluster.placement import can_elect
 from fleetrecover.diagnosis.rules.hosts import obstacle
+from fleetrecover.diagnosis.suggestions import OnHost, recover_from
+from fleetrecover.errors import Refused
+from fleetrecover.facts import NodeFacts
 from fleetrecover.language import _, ngettext
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.election import election_candidate, most_up_to_date
@@ -12,11 +17,15 @@ from fleetrecover.planning.fencing import fence
 from fleetrecover.planning.instances import start_own_instance
 from fleetrecover.planning.plan import LeftOutReason
 from fleetrecover.planning.run_record import open_run
+from fleetrecover.runtime import hand_of
 from fleetrecover.steps import AwaitApiServer, AwaitQuorum, OpenRun, Stage, StartNeighbours, Step, StopNeighbours, stage
 
 
 def start_stages(ctx: PlanContext, names: tuple[str, ...]) -> list[Stage | None]:
-    """Start the members in `names`, which have all their data and form a quorum, and let Raft elect a leader."""
+    """Start the members in `names`, which have all their data and form a quorum, and let Raft elect a leader.
+
+    Raises Refused if they all run already, and the plan would only wait.
+    """
     lanes: list[list[Step]] = []
     for name in names:
         node = ctx.survey.node(name)
@@ -25,6 +34,7 @@ def start_stages(ctx: PlanContext, names: tuple[str, ...]) -> list[Stage | None]
             lane += fence(ctx, node)
         lane += start_own_instance(ctx, node, waits_for="nothing", afresh=node.runs_with_old_ca)
         lanes.append(lane)
+    starting = [lane for lane in lanes if not all(isinstance(step, OpenRun) for step in lane)]
     first = most_up_to_date(ctx.survey, names)
     term = first.log.hard_state.term if first.log is not None else 0
     votes = election_candidate(ctx.survey, first, term, names)
@@ -34,6 +44,8 @@ def start_stages(ctx: PlanContext, names: tuple[str, ...]) -> list[Stage | None]
     others = [n for n in ctx.survey.nodes if n.name not in names and n.accessible and not ctx.is_dead(n)]
     # A running member that has lost acknowledged entries could elect a leader that lacks them, so it is stopped first.
     running = [node for node in others if node.living]
+    if not (starting or running or any(ctx.survey.node(name).supplied_files for name in names)):
+        raise _nothing_to_start(ctx, names, first)
     for node in others:
         if (found := obstacle(ctx.survey, node, first)) is not None and server_of(ctx.survey, node) is None:
             ctx.leave_out(node, LeftOutReason.CANNOT_JOIN, found.message)
@@ -63,6 +75,21 @@ def start_stages(ctx: PlanContext, names: tuple[str, ...]) -> list[Stage | None]
         stage("start", _("Start the members that have data"), lanes, essential=names),
         stage("quorum", _("Wait for a leader"), [[wait]], essential=names),
     ]
+
+
+def _nothing_to_start(ctx: PlanContext, names: tuple[str, ...], best: NodeFacts) -> Refused:
+    """Return the refusal of a start that would change nothing. `best` has the longest log."""
+    logs = OnHost(ctx.survey.fleet, best.host, hand_of(ctx.survey.fleet, best).logs(ctx.instance_name(best)))
+    return Refused.unchanged(
+        _("etcd already runs on {hosts} with intact data, but has elected no leader", hosts=", ".join(names)),
+        hint=_(
+            "if etcd has only just started, run the same command again in a minute. Otherwise look for the cause with "
+            "`{logs}`, or rebuild the cluster from {survivor}: `{rebuild}`",
+            logs=logs,
+            survivor=best.name,
+            rebuild=replace(recover_from(best.name), dead=tuple(sorted(ctx.options.dead))),
+        ),
+    )
 
 
 def with_dependents_restarted(ctx: PlanContext, stages: list[Stage | None]) -> list[Stage | None]:

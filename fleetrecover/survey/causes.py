@@ -42,7 +42,7 @@ def likely_probes(fleet: Fleet, node: NodeFacts) -> tuple[Probe[Any], ...]:
     likely: list[Probe[Any]] = list(_platform_probes(fleet, node).values())
     if own is None:
         return tuple(likely)
-    if _listens_on(node, own) or _advertises(node, own):
+    if _listens_on(node, own) or _advertises(node, own) or _binds_peer_address(own):
         likely.append(evidence.local_addresses())
     if _has_failed(own):
         likely.append(_log(fleet, node, own))
@@ -62,6 +62,8 @@ def with_causes(fleet: Fleet, reader: NodeReader, node: NodeFacts) -> NodeFacts:
         node = replace(node, runs_with_old_ca=_runs_with_old_ca(fleet, reader, node, own))
     if not node.healthy:
         node = replace(node, lost_peer_addresses=_lost_peer_addresses(reader, node, own))
+        if _binds_peer_address(own):
+            node = replace(node, addresses=tuple(sorted(_read(reader, evidence.local_addresses()) or ())))
     if node.status is not None:
         return _with_other_data(fleet, reader, node, own) if may_be_wiped(node) else node
     if (wanted := _listens_on(node, own)) and (present := _read(reader, evidence.local_addresses())):
@@ -171,6 +173,12 @@ def _listens_on(node: NodeFacts, own: Container) -> frozenset[str]:
         return frozenset()
     hosts = map(host_of_url, (*own.config.listen_peer_urls, *own.config.listen_client_urls))
     return frozenset(filter(_FIXED_ADDRESS.fullmatch, hosts))
+
+
+def _binds_peer_address(own: Container) -> bool:
+    """Return whether etcd listens for its peers on a fixed address of the host, and so not on the others."""
+    urls = own.config.listen_peer_urls if own.config is not None and own.network == "host" else ()
+    return any(_FIXED_ADDRESS.fullmatch(host_of_url(url)) for url in urls)
 
 
 def _advertises(node: NodeFacts, own: Container) -> dict[str, int]:

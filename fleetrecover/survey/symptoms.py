@@ -14,7 +14,9 @@ from fleetrecover.commands import rancher, symptoms
 from fleetrecover.commands._stops import last_exit, pod_stops
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.evidence import CertificateFiles
-from fleetrecover.etcd.symptoms import WINDOW, FlushTimes, ends_before, read_symptoms
+from fleetrecover.etcd._log_text import FORGOTTEN
+from fleetrecover.etcd.output import fatal_error
+from fleetrecover.etcd.symptoms import WINDOW, FlushTimes, ends_before, has_served_since_panic, read_symptoms
 from fleetrecover.facts import Container, NodeFacts, Problem
 from fleetrecover.language import _
 from fleetrecover.model import Fleet
@@ -27,6 +29,8 @@ _DENIED = re.compile("permission denied|error listing data dir")
 """etcd 3.4 does not say why it cannot list its data directory."""
 _STREAMS = frozenset({"default", "stderr", "stdout", "/dev/stderr", "/dev/stdout", "systemd/journal"})
 """The values of --log-outputs that reach the runtime's log."""
+_PANICS_WITHIN = 60.0
+"""Seconds after its start within which etcd has heard from the leader, if there is one."""
 _BY_SIGNAL = 128
 """A container's exit code from this on is that of a signal."""
 
@@ -73,6 +77,7 @@ def with_symptoms(fleet: Fleet, reader: NodeReader, node: NodeFacts) -> NodeFact
         now = time.time() + (node.clock_offset or 0.0)
         seen = read_symptoms(_masked(fleet, node, own, text), now, node.utc_offset, running=own.state == "running")
         node = replace(node, symptoms=replace(seen, stops=max(0, seen.stops - _stops_of_runs(node))))
+        node = _with_recurring_panic(node, own, _masked(fleet, node, own, text), now)
         gap = _gap_in_log(node, own, text, now)
     if gap:
         node = replace(node, unknown=(*node.unknown, Problem(LOG_UNKNOWN, gap)))
@@ -82,6 +87,20 @@ def with_symptoms(fleet: Fleet, reader: NodeReader, node: NodeFacts) -> NodeFact
         if value := reader.attempt(each, result)[0]:
             node = replace(node, **{fact: value})
     return _with_last_stop(fleet, reader, node, own) if keeps_being_stopped(node) else node
+
+
+def _with_recurring_panic(node: NodeFacts, own: Container, log: str, now: float) -> NodeFacts:
+    """Judge a panic for lack of entries by the whole log, so that the moment of the survey does not matter.
+
+    Such a member starts as usual, and panics only when it hears from the leader. Until then its log ends in that start.
+    """
+    if node.healthy or FORGOTTEN not in log:
+        return node
+    if has_served_since_panic(log):
+        return replace(node, last_error="") if FORGOTTEN in node.last_error else node
+    stays_up = own.state == "running" and now - (seconds(own.started_at) or 0.0) >= _PANICS_WITHIN
+    panic = fatal_error(log, restarted=True)
+    return replace(node, last_error=panic) if FORGOTTEN in panic and not (stays_up or node.last_error) else node
 
 
 def _masked(fleet: Fleet, node: NodeFacts, own: Container, text: str) -> str:

@@ -32,6 +32,7 @@ from tests.fakes import surveys
 from tests.fakes.logs import configuration, log
 from tests.fakes.nodes import FakeFleet, address, make_container, make_log
 from tests.fakes.recovery import all_steps, assert_whole, finish, interrupted_everywhere, planned
+from tests.planning.builders import plan_for_survey
 
 
 def url(number: int) -> str:
@@ -407,3 +408,58 @@ def test_an_update_that_waits_for_a_blocked_update_is_blocked_too() -> None:
 def test_two_of_three_voters_that_reach_each_other_can_elect(first: Log, third: Log) -> None:
     seen = surveys.survey(surveys.node(1, first), surveys.node(2), surveys.node(3, third))
     assert can_elect(seen, members_of(seen, configuration((1, 2, 3))), ["etcd1", "etcd3"])
+
+
+def relocated(listed, listens, addresses, *, number=2, **more):
+    """A member that the list has at `listed`, and whose etcd now advertises 192.168.0.N."""
+    own = make_container(number, 2)
+    urls = {"advertise_peer_urls": (f"https://192.168.0.{number}:2380",), "listen_peer_urls": (listens,)}
+    own = replace(own, config=replace(own.config, **urls))
+    node = surveys.node(number, log(number, [(2, 9)], voters=(1, 2)), containers=(own,), addresses=addresses, **more)
+    return node, ClusterMember(number, f"etcd-n{number}", (listed,), False, node.name)
+
+
+BOTH = ("10.0.0.2", "192.168.0.2")
+
+
+@pytest.mark.parametrize(
+    ("listed", "listens", "addresses", "is_misplaced"),
+    [
+        pytest.param(url(2), "https://192.168.0.2:2380", BOTH, True, id="nothing listens at the old address"),
+        pytest.param(url(2), "https://0.0.0.0:2380", BOTH, False, id="etcd listens on every address"),
+        pytest.param(url(2), url(2), BOTH, False, id="etcd still listens there"),
+        pytest.param(url(2), "https://192.168.0.2:2380", BOTH[1:], False, id="a NAT may forward it"),
+        pytest.param(url(2), "https://192.168.0.2:2380", (), False, id="the addresses are unknown"),
+        pytest.param("http://192.168.0.2:2380", "https://0.0.0.0:2380", (), True, id="TLS was switched on"),
+        pytest.param("https://192.168.0.2:7001", "https://0.0.0.0:2380", (), True, id="the port has changed"),
+        pytest.param("https://192.168.0.2:7001", "https://0.0.0.0:7001", (), False, id="the old port is served"),
+    ],
+)
+def test_a_url_of_the_right_host_is_wrong_only_if_etcd_does_not_listen_there(listed, listens, addresses, is_misplaced):
+    node, member = relocated(listed, listens, addresses)
+    assert bool(misplaced(surveys.survey(surveys.node(1), node), [member])) is is_misplaced
+
+
+def test_a_sole_survivor_gets_the_url_that_it_listens_on_and_a_healthy_member_is_left_alone():
+    node, member = relocated(url(2), "https://192.168.0.2:2380", BOTH, status=surveys.status(2, healthy=True))
+    assert misplaced(surveys.survey(node), [member]) == ()
+    [found] = misplaced(surveys.survey(replace(node, addresses=())), [member], sole=("etcd2",))
+    assert found.wanted == ("https://192.168.0.2:2380",)
+
+
+def test_members_that_all_listen_elsewhere_are_named_and_rebuilt_with_the_advertised_urls():
+    fleet = FakeFleet.broken(2)
+    nodes = []
+    for number, node in enumerate(fleet.survey().nodes, 1):
+        moved, __ = relocated("", f"https://192.168.0.{number}:2380", (), number=number)
+        own = replace(node.containers[0], config=moved.containers[0].config)
+        nodes.append(replace(node, containers=(own,), addresses=(address(number),)))
+    seen = replace(fleet.survey(), nodes=tuple(nodes))
+    found = diagnose(seen, RecoverOptions())
+    assert found.remedy is Remedy.RESET
+    named = [each.message for each in found.findings if each.code == "wrong-host"]
+    assert named[0].startswith(f"n1 advertises https://192.168.0.1:2380, but the member list has {url(1)}")
+    plan = plan_for_survey(seen)
+    assert any(f"n2 at https://192.168.0.2:2380, not {url(2)}" in note for note in plan.notes)
+    [update] = plan.stage("place").steps
+    assert update.peer_urls == ("https://192.168.0.1:2380",)

@@ -7,7 +7,7 @@ import pytest
 
 from fleetrecover.lab import pki, rke, systemd
 from fleetrecover.runtime import manual
-from tests.e2e.advice import run_first, type_lines, types, with_sudo_password
+from tests.e2e.advice import quoted, run_first, type_lines, types, with_sudo_password
 from tests.e2e.newcomer import newcomer_fixture  # noqa: F401 - a lab that is removed afterwards
 from tests.e2e.outages import assert_whole
 from tests.e2e.scenes import image_on
@@ -258,3 +258,54 @@ def test_dead_hosts_come_back_with_their_old_data_in_the_printed_order(fleet, me
         added = run_first(tool, step, "--yes", lab.name)
         assert added.code == code, added.err
     assert_whole(lab, tool, written)
+
+
+def test_an_empty_host_with_a_full_disk_is_left_out_until_space_is_freed(fleet):
+    lab, tool = fleet(2)
+    written = lab.client().fill("/before/", 100)
+    lab.shell("etcd2", f"docker rm -f etcd; rm -r {DATA}/member")
+    lab.shell("etcd1", "docker stop etcd")
+    lab.fill_disk("etcd2")
+    ran = tool.run("recover", "--yes", lab.name)
+    assert_serves_without(lab, ran, written, ["etcd2"], "no space is left")
+    lab.unfill_disk("etcd2")
+    assert run_first(tool, ran.out.partition("Left to do")[2], "--yes", lab.name).code == 0
+    assert_whole(lab, tool, written)
+
+
+@pytest.mark.parametrize("target", ["DROP", "REJECT"])
+def test_a_host_behind_a_firewall_is_left_out_before_the_prompt(newcomer, target, tmp_path):
+    lab, __ = newcomer(2)
+    tool, written = Tool(lab.inventory, tmp_path / "state"), lab.client().fill("/before/", 100)
+    for host in lab.hosts:
+        lab.shell(host.name, f"iptables -A INPUT ! -i lo -p tcp --dport 2380 -j {target}")
+    lose_data(lab, "etcd2")
+    lab.shell("etcd2", "docker start etcd")
+    ran = tool.run("recover", "--survivor", "etcd1", "--yes", lab.name)
+    assert_serves_without(lab, ran, written, ["etcd2"], "etcd2 is cut off from etcd1")
+    assert "has failed" not in ran.err
+    for host in lab.hosts:
+        lab.shell(host.name, "iptables -F INPUT")
+    assert "fleetrecover recover" in quoted(ran.out.partition("Left to do")[2])
+    assert tool.recover(lab.name).code == 0
+    assert_whole(lab, tool, written)
+
+
+def test_members_that_run_without_a_leader_are_not_started_and_the_printed_commands_work(newcomer, tmp_path):
+    """A connection opens, but carries no data."""
+    lab, __ = newcomer(2)
+    tool, written = Tool(lab.inventory, tmp_path / "state"), lab.client().fill("/before/", 100)
+    for host in lab.hosts:
+        lab.shell(host.name, "iptables -A INPUT ! -i lo -p tcp --dport 2380 --tcp-flags PSH PSH -j DROP")
+        lab.shell(host.name, "docker restart -t 1 etcd")
+    refused = tool.run("recover", "--yes", lab.name)
+    assert (refused.code, "already runs" in refused.err) == (20, True)
+    type_lines(refused.err)
+    rebuilt = run_first(tool, refused.err, "--yes", lab.name)
+    assert rebuilt.code == 10
+    for host in lab.hosts:
+        lab.shell(host.name, "iptables -F INPUT")
+    whole = tool.run("recover", "--yes", lab.name)
+    assert_whole(lab, tool, written)
+    assert run_first(tool, whole.out.partition("Delete backups:")[2], "--yes", lab.name).code == 0
+    assert "--accept-loss" not in whole.out

@@ -33,11 +33,11 @@ def test_a_host_without_the_units_user_is_left_out_until_the_printed_command_add
     assert_whole(lab, tool, written)
 
 
-def run_etcd(lab, name, peer_address, *options):
+def run_etcd(lab, name, peer_address, *options, listens="0.0.0.0"):
     """Create the host's container anew. Its peers use plain HTTP, so that no certificate has to name their addresses."""
     specs = lab.state.hosts
     words = rke.etcd_run(next(spec for spec in specs if spec.name == name), specs, VERSION)
-    line = shlex.join([*words[:2], *options, *words[2:]]).replace("https://0.0.0.0:2380", "http://0.0.0.0:2380")
+    line = shlex.join([*words[:2], *options, *words[2:]]).replace("https://0.0.0.0:2380", f"http://{listens}:2380")
     for spec in specs:
         line = line.replace(f"https://{spec.address}:2380", f"http://{peer_address(spec.address)}:2380")
     lab.shell(name, f"docker rm -f etcd; {line}")
@@ -69,6 +69,25 @@ def test_hosts_that_have_lost_their_peer_addresses_are_recovered_on_new_ones(new
         run_etcd(lab, host.name, str)
     tool.recover(lab.name)
     assert_whole(lab, tool, written)
+
+
+def test_members_that_listen_on_another_address_of_their_hosts_are_recovered_there(newcomer, tmp_path):
+    lab, __ = newcomer(2, VERSION)
+    tool = Tool(lab.inventory, tmp_path / "state")
+    for host in lab.hosts:
+        lab.shell(
+            host.name,
+            f"docker stop -t 0 etcd; rm -r /var/lib/etcd/member; ip addr add {former(host.address)}/24 dev eth0",
+        )
+    for host in lab.hosts:
+        run_etcd(lab, host.name, str)
+    lab.wait_healthy()
+    written = lab.client().fill("/before/", 50)
+    for host in lab.hosts:
+        run_etcd(lab, host.name, former, listens=former(host.address))
+    assert "but the member list has" in finding(tool, "wrong-host")["message"]
+    assert tool.recover(lab.name).code == 0
+    assert all(lab.client().verify(written, host.name).whole for host in lab.hosts)
 
 
 def test_a_log_that_cannot_be_read_is_unknown(newcomer, tmp_path):

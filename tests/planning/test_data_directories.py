@@ -132,4 +132,4 @@ def test_a_joiner_without_space_for_the_new_data_is_left_out() -> None:
     survey = survey_with(FakeFleet.broken(5, wiped=3), "n2", free=10**8)
     db = DbFacts(4096, 1, SIZE, 1, 1, 1, 0, 0, None, (), frozenset(), "3.4.0", "", (), False, ())
     plan = plan_of(replace(survey, nodes=tuple(replace(n, db=db) if n.name == "n1" else n for n in survey.nodes)))
-    assert "the new data needs 1,134 MB next to the backup, but only 100 MB are free" in plan.left_out["n2"]
+    assert "the new data needs 1,134 MB, but only 100 MB are free" in plan.left_out["n2"]

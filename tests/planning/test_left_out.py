@@ -5,20 +5,26 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover import steps as s
+from fleetrecover.cluster.obstacles import cannot_write, is_bystander
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.paths import spare_root
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused
-from fleetrecover.facts import UNMOUNTED, AbsentDisk, Certificate, Problem
+from fleetrecover.facts import UNMOUNTED, AbsentDisk, Certificate, PeerPort, Problem
+from fleetrecover.flows._replan import as_confirmed
 from fleetrecover.planning.plan import LeftOutReason
 from fleetrecover.planning.planner import make_plan
+from fleetrecover.planning.space import JOIN_MARGIN
 from tests.fakes.nodes import FakeFleet
+from tests.fakes.surveys import status
 from tests.planning.builders import (
+    ETCD_SUPERVISOR,
     NO_STATUS,
     UNREACHABLE_HOST,
     degraded_fleet,
     healthy_survey,
     plan_restore,
+    stopped_survey,
     with_container,
     with_data_dir,
     with_node,
@@ -204,3 +210,123 @@ def test_a_repair_copies_missing_certificates_from_another_host_after_any_fence(
     order = [type(step) for step in made.steps if isinstance(step, s.Fence | s.InstallCertificates | s.Join)]
     assert order == ([s.Fence, s.InstallCertificates, s.Join] if lost_data else [s.InstallCertificates])
     assert "the certificates that are missing on n3 are copied from n1. No file is overwritten" in made.notes
+
+
+def with_full_disk(survey, host="n3", **more):
+    return with_data_dir(survey, host, **{"free": 0, **more})
+
+
+@METHODS
+@pytest.mark.parametrize("exists", [True, False])
+def test_an_empty_host_with_a_full_disk_is_left_out_untouched_although_its_etcd_never_ran(method, exists):
+    survey = with_node(with_full_disk(lost(), exists=exists), "n3", containers=())
+    made = by_method(survey, method)
+    assert (made.unable, "no space is left" in made.left_out["n3"]) == (("n3",), True)
+    assert "n3" not in {step.node for step in (*made.steps, *made.closing.steps)}
+    assert cannot_write(survey.node("n3")), "the run would try to lock it"
+
+
+@METHODS
+def test_a_full_disk_on_which_etcd_could_start_is_refused_before_the_prompt(method):
+    with pytest.raises(Refused, match="no space is left") as refused:
+        by_method(with_full_disk(lost()), method)
+    assert "docker stop" in refused.value.hint
+
+
+@pytest.mark.parametrize(
+    ("unit", "command", "is_harmless"),
+    [
+        ("docker.service", "/usr/sbin/dockerd -H fd://", True),
+        ("exporter.service", "docker start -a exporter", True),
+        ("store.service", "docker run --name etcd image", False),
+        ("stack.service", "docker compose up", False),
+    ],
+)
+def test_only_a_unit_that_may_start_etcd_keeps_a_full_host_from_being_left_untouched(unit, command, is_harmless):
+    starter = replace(ETCD_SUPERVISOR, name=unit, commands=command)
+    node = with_node(with_full_disk(lost()), "n3", containers=(), starters=(starter,)).node("n3")
+    assert is_bystander(node, "r1") is is_harmless
+
+
+def test_a_full_disk_with_data_is_not_passed_over():
+    survey = with_container(with_full_disk(stopped_survey(3, 0)), "n3", restart_policy="no")
+    assert any(isinstance(step, s.KeepData) and step.node == "n3" for step in plan(survey, survivor="n1").steps)
+    with pytest.raises(Refused, match="free"):
+        plan(with_full_disk(lost(), "n1"))
+
+
+@pytest.mark.parametrize(("lacking", "unable"), [(0, ()), (1, ("n3",))])
+def test_an_empty_host_joins_only_if_the_data_fits(lacking, unable):
+    needed = lost().node("n1").db.size + JOIN_MARGIN
+    assert plan(with_full_disk(lost(), free=needed - lacking), method="reset").unable == unable
+
+
+def with_ports(survey, outward, inward, peers=("n1", "n2"), host="n3"):
+    """`outward` is what the host gets from its peers' ports, and `inward` what they get from its own."""
+
+    def port(name, answer):
+        return PeerPort(name, survey.node(name).host.address, 2380, answer)
+
+    for peer in peers:
+        survey = with_node(survey, peer, ports=(port(host, inward),) if inward else ())
+    return with_node(survey, host, ports=tuple(port(peer, outward) for peer in peers))
+
+
+@METHODS
+def test_a_host_that_is_cut_off_from_the_others_is_fenced_and_left_out(method):
+    made = by_method(with_ports(lost(), "silent", "silent"), method)
+    assert_fenced_and_left_out(made, "no connection to 10.0.0.1:2380, 10.0.0.3:2380")
+
+
+def test_a_host_without_an_instance_is_left_out_if_it_cannot_connect():
+    survey = with_node(lost(), "n3", containers=())
+    assert plan(with_ports(survey, "silent", None)).unable == ("n3",)
+    assert plan(with_ports(survey, "refused", None)).unable == ()
+
+
+def test_a_restore_keeps_the_hosts_that_reach_each_other():
+    survey = with_ports(stopped_survey(3, 0), "silent", "silent", peers=("n2", "n3"), host="n1")
+    assert plan_restore(survey).targets == ("n2", "n3")
+
+
+@pytest.mark.parametrize(
+    ("outward", "inward", "joins"),
+    [
+        ("refused", "refused", True),
+        ("unknown", "unknown", True),
+        ("refused", "silent", False),
+        ("silent", "refused", False),
+    ],
+)
+def test_one_closed_direction_rules_out_a_join_but_not_a_reseed(outward, inward, joins):
+    survey = with_ports(with_container(lost(), "n3", state="exited"), outward, inward)
+    assert (plan(survey).method.name, plan(survey).unable) == ("reseed", ())
+    assert ("n3" in plan(survey, method="reset").joins) is joins
+
+
+@pytest.mark.parametrize("instance", [{"state": "running"}, {"state": "exited", "network": "bridge"}])
+def test_the_silence_of_a_hung_etcd_or_of_a_port_that_is_not_forwarded_is_no_firewall(instance):
+    survey = with_ports(with_container(lost(), "n3", **instance), "refused", "silent")
+    assert plan(survey, method="reset").unable == ()
+
+
+def test_a_host_stays_left_out_after_the_fence_has_hidden_a_rejecting_firewall():
+    stopped = running = with_ports(lost(), "refused", "refused")
+    for number in (1, 3):
+        running = with_node(with_container(running, f"n{number}", state="running"), f"n{number}", status=status(number))
+    options = RecoverOptions(survivor="n1")
+    running = replace(running, nodes=tuple(with_cluster_of(stopped, node) for node in running.nodes))
+    confirmed = make_plan(running, diagnose(running, options), options, run="r1", started="")
+    options = as_confirmed(options, confirmed)
+    again = make_plan(stopped, diagnose(stopped, options), options, run="r1", started="")
+    assert (again.method.name, again.unable) == (confirmed.method.name, confirmed.unable) == ("reset", ("n3",))
+
+
+def with_cluster_of(survey, node):
+    return replace(node, status=node.status and replace(node.status, cluster_id=survey.node("n1").log.cluster_id))
+
+
+@pytest.mark.parametrize(("outward", "steps"), [("silent", False), ("open", True)])
+def test_a_repair_neither_starts_nor_replaces_a_member_that_is_cut_off(outward, steps):
+    made = plan(with_ports(with_node(healthy_survey(3), "n3", **NO_STATUS), outward, "silent"))
+    assert (bool(made.steps), made.joins, made.unable) == (steps, (), () if steps else ("n3",))

@@ -226,7 +226,7 @@ def test_new_data_must_fit_beside_the_old(least: int, at: str, data: dict[str, A
     assert lacks_space(site, enough, chief) is None
     assert "the new data needs" in (lacks_space(site, short, chief) or "")
     assert lacks_space(site, short, replace(chief, db=None)) is None, "nobody knows how much it is"
-    assert lacks_space(site, disk(0, None, has_member=False, **(data | {at: 0})), chief) is None, "nothing is kept"
+    assert lacks_space(site, disk(0, None, has_member=False, **(data | {at: least - 1})), chief), "an empty host too"
 
 
 @pytest.mark.parametrize(

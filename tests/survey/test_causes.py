@@ -6,8 +6,10 @@ import pytest
 
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands import _hosts, _stops
+from fleetrecover.commands.etcdctl import NOT_ACCEPTING
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.model import Fleet, Host, Result
+from fleetrecover.planning.repair import has_forgotten_entries
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.systemd.unit import UnitSpec
 from fleetrecover.util.clock import now
@@ -120,3 +122,35 @@ def test_a_replaced_sandbox_and_differing_cgroup_drivers_are_read(shell, sandbox
     drivers = (("/etc/containerd/config.toml", "cgroupfs"), (str(config), "systemd"))
     expected = _stops.PodStops(True, drivers) if systemd == "false" else _stops.PodStops(False, ())
     assert answer(_stops.pod_stops(), shell, tmp_path) == expected
+
+
+@pytest.mark.parametrize(("listens", "addresses"), [("10.0.0.9", ("10.0.0.1", "10.0.0.9")), ("0.0.0.0", ())])
+def test_the_hosts_addresses_are_read_only_if_etcd_binds_one_of_them(listens, addresses):
+    survey = surveyed(f"--listen-peer-urls=https://{listens}:2380", local_addresses="10.0.0.9 10.0.0.1")
+    assert survey.nodes[0].addresses == addresses
+
+
+START = "2026-01-01 00:00:00.0 I | etcdmain: etcd Version: 3.4.23\n"
+SERVES = "2026-01-01 00:00:00.0 I | embed: ready to serve client requests\n"
+PANIC = "panic: tocommit(9) is out of range [lastIndex(0)]. Was the raft log corrupted, truncated, or lost?\n"
+
+
+@pytest.mark.parametrize(
+    "status", [failed(NOT_ACCEPTING, ""), failed(1, "connection refused")], ids=["waits", "silent"]
+)
+@pytest.mark.parametrize(
+    ("log", "is_young", "is_replaced"),
+    [
+        pytest.param(START + PANIC + START, True, True, id="between two panics"),
+        pytest.param(SERVES + START + PANIC + START, True, True, id="it served before"),
+        pytest.param(START + PANIC + START + SERVES + START, True, False, id="it has served since"),
+        pytest.param(START + PANIC + START * 9, False, False, id="it has stayed up since"),
+    ],
+)
+def test_a_member_that_panics_for_lack_of_entries_is_known_at_any_moment_of_its_loop(
+    status, log, is_young, is_replaced
+):
+    survey = surveyed(
+        started=now() if is_young else STARTED, recent_log=log, container_logs=log, endpoint_status=status
+    )
+    assert has_forgotten_entries(survey.nodes[0]) is is_replaced

@@ -5,17 +5,17 @@ None of these causes is in the data, so no advice here offers a reset.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from itertools import combinations
 
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.members import ClusterMember, quorum, voting
 from fleetrecover.cluster.obstacles import current_error, is_removed_cause
-from fleetrecover.cluster.placement import can_elect
+from fleetrecover.cluster.placement import can_elect, closed_port, ports_between
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.rules._addresses import moved_hosts_finding
 from fleetrecover.diagnosis.rules.certificates import WRONG_CA
-from fleetrecover.facts import AWAITS_QUORUM, Certificate, NodeFacts, PeerPort, Survey
+from fleetrecover.facts import Certificate, NodeFacts, Survey
 from fleetrecover.language import N_, _, counted, joined, ngettext
 from fleetrecover.runtime import runtime_of
 
@@ -90,6 +90,11 @@ PEERS_BLOCKED = FindingType(
     headline=True,
 )
 
+_CUT_OFF = PEERS_BLOCKED.variant(
+    N_("{node} is cut off from {peer}: no connection to {addresses}, which a firewall probably blocks"),
+    N_("allow {addresses} in the firewalls and routes between the hosts, then run `{recover}`"),
+)
+
 DIFFERENT_CAS = WRONG_CA.variant(
     N_("the members trust different CAs: {sides}"),
     N_("put the same CA in {path} on every host, with certificates that it has issued. Then run `{recover}`"),
@@ -110,12 +115,19 @@ def separation_finding(survey: Survey, known: Sequence[ClusterMember], ready: Se
             return moved
         addresses = set()
         for one, other in combinations(nodes, 2):
-            for port in filter(None, (_closed_port(survey, one, other), _closed_port(survey, other, one))):
+            for port in filter(None, (closed_port(survey, one, other), closed_port(survey, other, one))):
                 addresses.add(f"{port.address}:{port.port}")
         return PEERS_BLOCKED.on(None, addresses=", ".join(sorted(addresses)))
     if _most_votes(survey, nodes, _distrust) < needed:
         return _authority_finding(survey, nodes)
     return None
+
+
+def cut_off_findings(survey: Survey, node: NodeFacts, peer: NodeFacts | None) -> Iterator[Finding]:
+    """Report a host that could not be in one cluster with `peer`, because their peer ports are closed to each other."""
+    if peer is not None and not node.healthy and (closed := ports_between(survey, node, peer)):
+        addresses = ", ".join(f"{each.address}:{each.port}" for each in closed)
+        yield _CUT_OFF.on(node.name, peer=peer.name, addresses=addresses)
 
 
 def _most_votes(
@@ -130,25 +142,8 @@ def _most_votes(
 
 
 def _are_cut_off(survey: Survey, one: NodeFacts, other: NodeFacts) -> bool:
-    # One direction is enough for etcd: a member both sends and receives over connections that it has opened.
-    return _closed_port(survey, one, other) is not None and _closed_port(survey, other, one) is not None
-
-
-def _closed_port(survey: Survey, source: NodeFacts, target: NodeFacts) -> PeerPort | None:
-    """Return the peer port of `target` if something between the hosts keeps `source` from connecting to it."""
-    port = next((each for each in source.ports if each.name == target.name), None)
-    own = own_container(survey, target)
-    if port is None or own is None:
-        return None
-    # The probe ran on the host, where the names and addresses of a container network mean nothing.
-    if own.network != "host" and port.address != target.host.address:
-        return None
-    waits = target.status_problem is not None and target.status_problem.kind == AWAITS_QUORUM
-    listens = target.status is not None or waits
-    # Silence proves nothing about a stopped etcd: Docker forwards a published port only while its container runs.
-    if (port.answer == "silent" and target.up) or (port.answer == "refused" and listens):
-        return port
-    return None
+    # A start does no harm, and whatever starts etcd may open its port too.
+    return bool(one.up and other.up and ports_between(survey, one, other))
 
 
 def _peer_certificate(survey: Survey, node: NodeFacts) -> Certificate | None:

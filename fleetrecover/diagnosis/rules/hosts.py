@@ -15,6 +15,7 @@ from fleetrecover.diagnosis.advice import alarm_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.rules._addresses import ADDRESS_GONE as ADDRESS_GONE, moved_hosts_finding
 from fleetrecover.diagnosis.rules.certificates import certificate_findings, file_findings
+from fleetrecover.diagnosis.rules.elections import cut_off_findings
 from fleetrecover.diagnosis.rules.instances import (
     crash_findings,
     launcher_findings,
@@ -43,7 +44,7 @@ def host_findings(survey: Survey) -> Iterator[Finding]:
     for node in survey.nodes:
         if node.reachable:
             # A reinstalled host lacks much, and `kubeadm join` brings all of it.
-            for rule in (_clock, kubeadm_findings, _reset_hosts) if awaits_join(survey, node) else NODE_RULES:
+            for rule in (_clock, kubeadm_findings, reset_host_findings) if awaits_join(survey, node) else NODE_RULES:
                 yield from rule(survey, node)
     yield from filter(None, [moved_hosts_finding(survey.nodes)])
     yield from backup_findings(survey)
@@ -116,7 +117,7 @@ NO_SPACE_FOR_COPY = DISK_FULL.variant(
 
 def _space(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     data = node.data
-    if data is None or not data.exists or data.absent is not None:
+    if data is None or data.absent is not None or not (data.exists or is_full(node)):
         return
     need = data.size + SPACE_MARGIN
     missing = (need - data.free) / 1e6
@@ -159,8 +160,8 @@ _HOST_RESET = FindingType(
 )
 
 
-def _reset_hosts(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
-    """`kubeadm reset` and its like leave a host so. Nothing on it says whether it is meant to come back."""
+def reset_host_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+    """Report a host as `kubeadm reset` and its like leave it. Nothing on it says whether it is meant to come back."""
     is_empty = node.data is not None and not node.has_member and node.data.absent is None
     if survey.healthy and is_empty and files_missing(node):
         yield _HOST_RESET.on(node.name, diagnose=Rerun(("diagnose",)))
@@ -179,7 +180,7 @@ def _unusable(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
 
 
 def obstacle(survey: Survey, node: NodeFacts, peer: NodeFacts | None = None) -> Finding | None:
-    """Return the first finding that keeps a host from being a member, whatever its data. `peer` has the cluster's CA."""
+    """Return the first finding that keeps a host from being a member, whatever its data. `peer` is another member."""
     return next(iter(obstacles(survey, node, peer)), None)
 
 
@@ -194,6 +195,7 @@ def obstacles(survey: Survey, node: NodeFacts, peer: NodeFacts | None = None) ->
         *installation_findings(survey, node),
         *trust_findings(survey, node, peer),
         *tool_findings(survey, node),
+        *cut_off_findings(survey, node, peer),
     ]
 
 
@@ -257,7 +259,7 @@ NODE_RULES = (
     installation_findings,
     _alarms,
     _unusable,
-    _reset_hosts,
+    reset_host_findings,
     _space,
     _quota,
     _ports,

@@ -153,13 +153,23 @@ URL_SWAP_INTERRUPTED = WRONG_HOST.variant(
     N_("{node}: an interrupted swap of peer URLs left it with the temporary URL {urls}")
 )
 
+_URL_OUTDATED = WRONG_HOST.variant(
+    N_("{node} advertises {wanted}, but the member list has {urls}, where the other members cannot reach it")
+)
+
 
 def misplaced_finding(survey: Survey, one: MisplacedMember) -> Finding:
     """Return the finding for a member that runs on another host than its peer URL names."""
     node, member = survey.node(one.host), one.seat
     by = next(iter(survey.healthy), node)  # the host itself may have no etcd that runs
-    return (URL_SWAP_INTERRUPTED if are_temporary_urls(member.peer_urls) else WRONG_HOST).on(
+    declared = WRONG_HOST
+    if are_temporary_urls(member.peer_urls):
+        declared = URL_SWAP_INTERRUPTED
+    elif one.wanted and not any(other.name in one.named for other in survey.nodes if other is not node):
+        declared = _URL_OUTDATED
+    return declared.on(
         one.host,
+        wanted=", ".join(one.wanted),
         member=member.name or hex_id(member.id),
         urls=", ".join(member.peer_urls),
         owners=", ".join(one.named),

@@ -9,8 +9,9 @@ from collections.abc import Iterator, Sequence
 
 from fleetrecover.cluster.histories import is_given_up
 from fleetrecover.cluster.instances import own_container
-from fleetrecover.cluster.members import addresses_of, host_of_url, live_seats
+from fleetrecover.cluster.members import addresses_of, host_of_url, live_seats, members_of
 from fleetrecover.cluster.obstacles import cannot_run, current_error
+from fleetrecover.cluster.placement import misplaced
 from fleetrecover.cluster.returned import returned_members
 from fleetrecover.cluster.symptoms import (
     FREQUENT_ELECTIONS,
@@ -216,6 +217,9 @@ def _is_unexplained(survey: Survey, node: NodeFacts) -> bool:
     if node.healthy or not node.living or node.damage or current_error(node) or cannot_run(node):
         return False
     if has_lasting_cause(node) or is_given_up(node) or (node.status is not None and node.status.is_learner):
+        return False
+    listed = members_of(survey, node.log.configuration_at_end) if node.log is not None else ()
+    if any(each.host == node.name for each in misplaced(survey, listed)):
         return False
     members = frozenset(member.id for member in live_seats(survey, survey.healthy))
     if members and any(each.node == node.name for each in returned_members(survey, members, dead=frozenset())):

@@ -140,6 +140,7 @@ def specify_reseed(
         *_fleet(survey, found),
         *_data(survey, source, log),
         *(why for target in targets for why in _host(survey, survey.node(target.host), target.member, source)),
+        *(Refusal(host, "left-out", why) for host, why in wish.confirmed_left_out if host in found.hosts),
         *(_bump(survey, source, found) if bump else ()),
     )
     return refused or found

@@ -25,7 +25,7 @@ from fleetrecover.errors import FleetRecoverError, Refused
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.wal import raise_commit
 from fleetrecover.facts import Definition, NodeFacts, RunDir
-from fleetrecover.language import _
+from fleetrecover.language import _, joined
 from fleetrecover.model import Fleet
 from fleetrecover.planning import election
 from fleetrecover.planning.context import PlanContext
@@ -91,6 +91,7 @@ def stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
         fence_lanes.append(
             [*opening, *remove_leftovers(ctx, node), *probing, *stop_rolling_snapshots(ctx, node), *fences]
         )
+    _note_new_addresses(ctx)
     pending = _pending_voters(ctx, survivor)
     joiners = sorted(select_joiners(ctx, name), key=lambda node: node.name not in pending)
     reset_lanes = [_survivor_lane(ctx, survivor, alone=not pending)]
@@ -139,6 +140,23 @@ def check(plan: Plan, fleet: Fleet) -> None:
             added = step.node
         if isinstance(step, Join) and added != step.node and not plan.resumed:
             raise FleetRecoverError(_("invariant broken: {node} would join without having been added", node=step.node))
+
+
+def _note_new_addresses(ctx: PlanContext) -> None:
+    """Name the members that the rebuilt cluster will know by other peer URLs."""
+    moved = [each for each in misplaced(ctx.survey, ctx.members) if each.wanted]
+    if not moved:
+        return
+    details = (
+        _("{node} at {new}, not {old}", node=each.host, new=", ".join(each.wanted), old=", ".join(each.seat.peer_urls))
+        for each in moved
+    )
+    ctx.notes.append(
+        _(
+            "the member list has old peer addresses, and gets those that etcd advertises: {details}",
+            details=joined("; ", details),
+        )
+    )
 
 
 def correct_survivor_url(ctx: PlanContext, survivor: NodeFacts) -> Stage | None:

@@ -214,7 +214,8 @@ def test_a_crash_looping_container_is_reported_and_restarted() -> None:
     assert [f.node for f in found.findings if f.code == "crash-loop"] == ["n1", "n2", "n3"]
     plan = make_plan(survey, found, RecoverOptions(), run="r1", started="", tool="")
     assert {step.node for step in plan.steps if isinstance(step, StartOriginal)} == {"n1", "n2", "n3"}
-    assert not any(isinstance(step, StartOriginal) for step in _plan(whole("running")))
+    with pytest.raises(Refused, match="already runs"):
+        _plan(whole("running"))
 
 
 def _plan(survey: Survey) -> tuple[object, ...]:
