@@ -61,11 +61,11 @@ def read_certificate(found: CertificateBytes, now: datetime) -> Certificate:
         key=found.files.key,
         ca=found.files.ca,
         faults=faults,
-        authorities=_authorities(found.ca),
+        authorities=authorities_in(found.ca),
     )
 
 
-def _authorities(bundle: bytes) -> tuple[str, ...]:
+def authorities_in(bundle: bytes) -> tuple[str, ...]:
     """Identify the CAs of a file by their keys: different CAs often have one name, and a renewed CA keeps its key."""
     try:
         keys = [authority.public_key() for authority, __ in load_certificates(bundle)]

@@ -260,9 +260,10 @@ def _why_incomparable(survey: Survey, run: str, data: KeptData, own: ForkPoint |
         return _("the data that run {unrecorded} recovered from is no longer known", unrecorded=min(unrecorded))
     if own is None and _overwritten(survey, data) and fork_that_lost(survey, run, data) is None:
         return _("the running cluster has different data at this copy's last write")
-    since = rebootstrapped_since(survey)
-    if since is not None or (term or 0) > max(status.raft_term for status in survey.serving):
-        return _("the running cluster was bootstrapped again under the same IDs after run {since}", since=since or run)
+    if (since := rebootstrapped_since(survey)) is not None:
+        return _("the running cluster was bootstrapped again under the same IDs after run {since}", since=since)
+    if (term or 0) > max(status.raft_term for status in survey.serving):
+        return _("it has entries of a later Raft term than the running cluster has reached")
     return None
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Iterator, Sequence
+from pathlib import Path
 
 from fleetrecover.cluster._kubeadm import awaits_join
 from fleetrecover.cluster.histories import best_disk
@@ -15,10 +16,14 @@ from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import OnHost, suggest
 from fleetrecover.facts import NodeFacts, PodSetup, Survey
 from fleetrecover.language import N_, _, formatted, joined, ngettext
-from fleetrecover.language.message import numbered
+from fleetrecover.language.message import numbered, paragraphs
 from fleetrecover.runtime import manual, runtime_of
 
 # --- RKE and Rancher ---
+
+_RKE_RESTORE = "etcd-restore"
+_SPARES_A_MEMBER = 3
+"""The smallest cluster that takes writes while one member is away."""
 
 _THROUGH_RKE = FindingType("rke-steps", Severity.INFO, N_("Rancher or RKE can rebuild {hosts}"), degrades=False)
 
@@ -64,7 +69,10 @@ def rke_steps(survey: Survey, missing: Sequence[str]) -> str:
             rke_up=manual.rke_up(),
         )
     )
-    return numbered(_("To let Rancher or RKE rebuild {hosts}:", hosts=hosts), steps)
+    rebuild = numbered(_("To let Rancher or RKE rebuild {hosts}:", hosts=hosts), steps)
+    # RKE recreates each etcd container, and starts a voter only after it has added it.
+    pause = _("Writes pause in each of RKE's runs until there are three members.")
+    return paragraphs([rebuild, pause if len(survey.healthy) < _SPARES_A_MEMBER else ""])
 
 
 def _clear(survey: Survey, node: NodeFacts) -> OnHost:
@@ -80,11 +88,25 @@ def _clear(survey: Survey, node: NodeFacts) -> OnHost:
     return OnHost(survey.fleet, node.host, " && ".join(commands))
 
 
-def etcd_only_advice(first: Survey, last: Survey) -> str:
-    """Return what remains to do for the hosts to which a run has given RKE's etcd, but that are not nodes; or ""."""
-    bare = [node.name for node in last.healthy if first.node(node.name).pod_setup is PodSetup.NOT_A_NODE]
-    if not bare or not is_rke(first):
+def etcd_only_hosts(first: Survey, last: Survey) -> list[str]:
+    """Return the hosts to which a run has given RKE's etcd, but that are not Kubernetes nodes."""
+    if not is_rke(first) and not is_rke(last):
+        return []
+    return [node.name for node in last.healthy if first.node(node.name).pod_setup is PodSetup.NOT_A_NODE]
+
+
+def lacks_kubernetes(first: Survey, last: Survey) -> bool:
+    """Return whether every member's host has only RKE's etcd, as after `rke remove`."""
+    return 0 < len(etcd_only_hosts(first, last)) == len(last.healthy)
+
+
+def etcd_only_advice(first: Survey, last: Survey, saved_state: Path | None = None) -> str:
+    """Return what remains to do for the `etcd_only_hosts`, or "". `saved_state` is a zip with RKE's state file."""
+    bare = etcd_only_hosts(first, last)
+    if not bare:
         return ""
+    if lacks_kubernetes(first, last):
+        return _reinstall_advice(bare, saved_state)
     return ngettext(
         "{hosts} has only etcd, and is not a Kubernetes node yet. Once every host is a member, run `{rke_up}`. In "
         "Rancher, delete the node, wait for Active, remove its etcd container and data, and register it with its old roles.",
@@ -94,6 +116,47 @@ def etcd_only_advice(first: Survey, last: Survey) -> str:
         len(bare),
         hosts=", ".join(bare),
         rke_up=manual.rke_up(),
+    )
+
+
+def _reinstall_advice(hosts: Sequence[str], saved_state: Path | None) -> str:
+    """RKE overwrites no certificate. With a new CA it would write ones that etcd rejects, and keep them on a second try."""
+    if saved_state is None:
+        state = _("make sure that cluster.rkestate is there. Without it, RKE makes a new CA that etcd rejects")
+    else:
+        state = _(
+            "if cluster.rkestate is gone, write it first, or RKE makes a new CA that etcd rejects: `{extract}`. Then "
+            "delete that zip, which holds the cluster's private keys",
+            extract=manual.extract_rke_state(str(saved_state)),
+        )
+    rke_up = _("once every host is a member, run `{rke_up}`", rke_up=manual.rke_up())
+    return paragraphs(
+        [
+            ngettext(
+                "Kubernetes is not running on {hosts}, which has only etcd.",
+                "Kubernetes is not running on {hosts}, which have only etcd.",
+                len(hosts),
+                hosts=", ".join(hosts),
+            ),
+            numbered(_("With RKE, in the directory of cluster.yml:"), [state, rke_up]),
+            _(
+                "In Rancher, take one host at a time, and never the only member: delete the node, wait for Active, remove "
+                "its etcd container and data, and register it with its old roles."
+            ),
+        ]
+    )
+
+
+def unfinished_restore_advice(survey: Survey) -> str:
+    """Return the warning about a restore by Rancher or RKE that has left its container behind, or ""."""
+    hosts = [node.name for node in survey.nodes if _RKE_RESTORE in dict(node.helpers)]
+    if not hosts:
+        return ""
+    return _(
+        "A restore by Rancher or RKE has left the container {container} on {hosts}. Rancher may run that restore again, "
+        "which would replace this data.",
+        container=_RKE_RESTORE,
+        hosts=", ".join(hosts),
     )
 
 

@@ -48,10 +48,13 @@ def inventory_advice(survey: Survey, members: Sequence[ClusterMember]) -> str:
         name = member.name if is_usable else f"member-{member.id:x}"
         taken.add(name)
         entries += f'\n[[hosts]]\nname = "{name}"\naddress = "{sightings[member.id].address}"'
+    # More advice may follow, so the text must not end in a line that is to be copied.
     advice = ngettext(
-        "add this entry to hosts.toml, in place of a host that it has replaced. Then run `fleetrecover diagnose`",
-        "add these entries to hosts.toml, in place of hosts that they have replaced. Then run `fleetrecover diagnose`",
+        "add this entry to hosts.toml, in place of a host that it has replaced:{entries}\nThen run `fleetrecover diagnose`",
+        "add these entries to hosts.toml, in place of hosts that they have replaced:{entries}\nThen run `fleetrecover "
+        "diagnose`",
         len(members),
+        entries=entries,
     )
     if unidentified := _unidentified(survey, members):
         # Every reachable node is asked, so each needs the rule.
@@ -63,7 +66,7 @@ def inventory_advice(survey: Survey, members: Sequence[ClusterMember]) -> str:
             commands=joined(_(" and "), commands),
             advice=advice,
         )
-    return formatted("{}{}", advice, entries)
+    return advice
 
 
 def _unidentified(survey: Survey, members: Sequence[ClusterMember]) -> list[Sighting]:

@@ -5,19 +5,24 @@ from __future__ import annotations
 import io
 import posixpath
 import re
+import stat
 import tarfile
+import time
+import zipfile
 import zlib
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from pathlib import Path
 
 from fleetrecover import bounds
+from fleetrecover.cluster.certificates import authorities_in
 from fleetrecover.commands import probes
 from fleetrecover.commands.snapshots import file_size
 from fleetrecover.errors import FormatError, InputError, Refused
 from fleetrecover.facts import Survey
 from fleetrecover.language import _
 from fleetrecover.model import Transport
+from fleetrecover.runtime.manual import RKE_STATE_FILE
 from fleetrecover.snapshots.advice import reachable
 from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.snapshots.bucket import BucketStore
@@ -27,7 +32,7 @@ from fleetrecover.snapshots.store import obtain
 from fleetrecover.snapshots.transfer import Obtained, silent
 from fleetrecover.survey._rke_state import OBJECT, RkeSource, in_member, of_state, of_value, unusable, values_in
 from fleetrecover.survey.reader import NodeReader
-from fleetrecover.util.files import read_bytes
+from fleetrecover.util.files import read_bytes, write_private_bytes
 from fleetrecover.util.signals import scratch
 
 Attached = Callable[[], Attachments]
@@ -42,7 +47,10 @@ _OF_ETCD = re.compile(r"kube-ca\.pem|kube-etcd-[\w-]+\.pem")
 def rke_sources(survey: Survey, transport: Transport, attached: Attached) -> Iterator[RkeSource]:
     """Yield the sources, the most recent first. Each is read only when its turn comes."""
     yield from in_member(survey, transport)
-    snapshot = attached()
+    yield from _in_snapshot(attached())
+
+
+def _in_snapshot(snapshot: Attachments) -> Iterator[RkeSource]:
     if snapshot.rke_state:
         called = _("the RKE state file in the snapshot")
         yield of_state(called, called, snapshot.rke_state)
@@ -51,6 +59,24 @@ def rke_sources(survey: Survey, transport: Transport, attached: Attached) -> Ite
         yield of_value(called, called, value)
     if snapshot.pki_bundle:
         yield _of_bundle(snapshot.pki_bundle)
+
+
+def state_file_in(snapshot: Attachments, survey: Survey) -> bytes | None:
+    """Return the first of a snapshot's states that has the CA which etcd trusts. With another, `rke up` would fail."""
+    in_use = {authority for node in survey.nodes for each in node.certificates for authority in each.authorities}
+    for source in _in_snapshot(snapshot):
+        if source.state_file and not in_use.isdisjoint(authorities_in(source.certificates.get("kube-ca.pem", b""))):
+            return source.state_file
+    return None
+
+
+def write_state_zip(path: Path, state: bytes) -> None:
+    """Write the zip for `manual.extract_rke_state`. Only its owner may read it, or the file in it. Raises InputError."""
+    entry = zipfile.ZipInfo(RKE_STATE_FILE, time.localtime()[:6])
+    entry.external_attr = (stat.S_IFREG | 0o600) << 16
+    with zipfile.ZipFile(packed := io.BytesIO(), "w") as archive:
+        archive.writestr(entry, state)
+    write_private_bytes(path, packed.getvalue())
 
 
 def _of_bundle(packed: bytes) -> RkeSource:

@@ -17,11 +17,8 @@ from fleetrecover.cluster.interrupted import close_stale
 from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.members import live_seats, voting
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.diagnosis._installers import etcd_only_advice
 from fleetrecover.diagnosis.finding import Finding
-from fleetrecover.diagnosis.kubernetes import judge_kubernetes
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.diagnosis.rules.rancher_container import stand_in_findings
 from fleetrecover.diagnosis.rules.symptoms import INCURABLE
 from fleetrecover.diagnosis.verification import Expectation, Verification, best_seen, expectation
 from fleetrecover.errors import (
@@ -35,6 +32,7 @@ from fleetrecover.errors import (
 from fleetrecover.facts import RESEED, NodeFacts, Proof, Survey, settle
 from fleetrecover.flows._leave_out import LeftOut, later_run_note, record_later_run
 from fleetrecover.flows._replan import Replanner, as_confirmed
+from fleetrecover.flows.last_checks import check_backups, check_kubernetes
 from fleetrecover.flows.losses import losses_of_choice
 from fleetrecover.flows.observe import RecoverEnvironment
 from fleetrecover.flows.salvage import assemble
@@ -56,7 +54,7 @@ from fleetrecover.planning.conclusion import (
     conclude,
     excluded,
 )
-from fleetrecover.planning.ending import remaining_work
+from fleetrecover.planning.ending import installer_steps, remaining_work
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.units import HOLD
 from fleetrecover.records.results import RecoveryReport, StepResult
@@ -70,7 +68,6 @@ from fleetrecover.steps import (
     Step,
 )
 from fleetrecover.survey.collect import take_survey
-from fleetrecover.survey.kubernetes import await_servers, query_control_plane
 from fleetrecover.survey.verify import foretell, reads_all, verify
 from fleetrecover.survivor.choice import Choice
 from fleetrecover.util.text import by_host
@@ -419,13 +416,14 @@ class RecoveryRun:
             self._left_out.close(survey)
 
         # The exit code and the next command come from the conclusion of `diagnose`, so that the two never disagree.
-        in_time = await_servers(seen, self.env.transport, self.env.sleep, self.env.clock)
-        kubernetes = judge_kubernetes(seen, query_control_plane(seen, self.env.transport), just_recovered=in_time)
+        kubernetes = check_kubernetes(self.env, seen, self.env.clock)
         conclusion = with_kubernetes(as_diagnosed(seen, self.options.dead), kubernetes)
         revisions = [each.revision for each in (proof, self.highest) if each is not None]
         confirmed = (
             self._confirmed.plan if self._confirmed is not None and (failed or self._left_out.later_runs) else plan
         )
+        # `clean` refuses until every host is a member.
+        cleaning = self._check_backups(survey, seen) if outcome == "recovered" and not away else ""
         return RecoveryReport(
             run=confirmed.run,
             outcome=outcome,
@@ -447,12 +445,18 @@ class RecoveryRun:
             next=self.what_remains(survey, seen, plan, conclusion),
             guard=self._left_out.guard,
             has_backups=any(each.original or each.elsewhere for node in seen.nodes for each in node.keeps),
+            cleaning=cleaning,
             method=self.method,
             excluded=(*(each for each in self.excluded if each.host not in failed), *_excluded(failed)),
             revision=confirmed.revision,
             dead=tuple(name for name in away if name in plan.dead and name not in failed),
             unreachable=(*lost, *(name for name in plan.postponed if not survey.node(name).accessible)),
         )
+
+    def _check_backups(self, survey: Survey, seen: Survey) -> str:
+        if self._confirmed is None:
+            return check_backups(self.env, survey, seen)
+        return check_backups(self.env, self._confirmed.survey, seen, survivor=self._confirmed.plan.survivor)
 
     def what_remains(self, survey: Survey, seen: Survey, plan: Plan, told: Conclusion) -> str:
         """Return what is left for the operator to do, or "". `survey` is the plan's, and `seen` the last one."""
@@ -464,8 +468,7 @@ class RecoveryRun:
             )
             return paragraphs([*map(later_run_note, self._left_out.later_runs), rest])
         if told.verdict is Verdict.HEALTHY:
-            stand_ins = (formatted("{} → {}.", each.message, each.advice) for each in stand_in_findings(seen))
-            return paragraphs([etcd_only_advice(survey, seen), *stand_ins])
+            return installer_steps(survey, seen)
         return formatted("{}. {}", told.diagnosis.why, told.next)
 
     def verify_members(

@@ -6,6 +6,7 @@ import json
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
+from pathlib import Path
 
 from fleetrecover import limits, steps as s
 from fleetrecover.apply._dead_hosts import DeadMemberResponds
@@ -19,15 +20,17 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.commands import probes, snapshots as commands
 from fleetrecover.commands.restore import restore_state
+from fleetrecover.diagnosis._installers import lacks_kubernetes
 from fleetrecover.diagnosis.advice import is_rke
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.kubernetes import KubernetesHealth, judge_kubernetes
+from fleetrecover.diagnosis.kubernetes import KubernetesHealth
 from fleetrecover.diagnosis.suggestions import recover_from
 from fleetrecover.diagnosis.verification import Expectation, Verification, expectation
 from fleetrecover.errors import (
     CommandFailed,
     FleetRecoverError,
     FormatError,
+    InputError,
     Refused,
     RemoteError,
     StoppedPartWay,
@@ -37,6 +40,8 @@ from fleetrecover.errors import (
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Proof, Survey
 from fleetrecover.flows._leave_out import LeftOut, later_run_note, own_errors, record_later_run
+from fleetrecover.flows._rke_sources import state_file_in, write_state_zip
+from fleetrecover.flows.last_checks import check_backups, check_kubernetes
 from fleetrecover.flows.observe import RecoverEnvironment, look
 from fleetrecover.flows.recover_run import RecoveryRun
 from fleetrecover.flows.restore_planner import RestoreEnvironment, RestorePlanner
@@ -57,12 +62,13 @@ from fleetrecover.planning._failed_hosts import (
     removing,
     voters_of,
 )
-from fleetrecover.planning.ending import remaining_work
+from fleetrecover.planning.ending import CLEAN_FINISHED, installer_steps, remaining_work
+from fleetrecover.planning.left_out import second_cluster_warning
 from fleetrecover.planning.restore_inputs import RestorePlan
 from fleetrecover.planning.units import HOLD, RELEASE, TOUCHING
 from fleetrecover.records.results import StepResult
 from fleetrecover.survey.collect import take_survey
-from fleetrecover.survey.kubernetes import await_servers, query_control_plane
+from fleetrecover.survey.kubernetes import with_pod_setups
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.verify import verify
 
@@ -82,8 +88,10 @@ class RestoreReport:
     failures: Mapping[str, FleetRecoverError] = field(default_factory=dict)
     losses: Losses | None = None
     kubernetes: KubernetesHealth = field(default_factory=KubernetesHealth)
-    next: str = ""  # what to do about the hosts that were left out
+    next: str = ""  # what is left to do
     guard: str = field(default="", kw_only=True)  # why it did not continue without the hosts in `failures`
+    lacks_members: bool = field(default=False, kw_only=True)  # `next` says how to bring them back
+    cleaning: str = field(default=CLEAN_FINISHED, kw_only=True)  # as in `RecoveryReport`
 
     @property
     def verification(self) -> Verification:
@@ -103,16 +111,28 @@ def _test_snapshot(driver: Driver, step: s.TrialBoot, *, auth: bool) -> str:
         raise
 
 
-def _next(survey: Survey, seen: Survey, plan: RestorePlan, failed: Failures) -> str:
-    """Return what to do about the former members. RKE still lists those that the inventory does not."""
-    missing = (*plan.left_out, *plan.dropped) if is_rke(seen) else tuple(plan.left_out)
+def _former_members(last: Survey, plan: RestorePlan) -> tuple[str, ...]:
+    """Return the members that have to be brought back. RKE still lists those that the inventory does not."""
+    return (*plan.left_out, *plan.dropped) if is_rke(last) else tuple(plan.left_out)
+
+
+def _next(first: Survey, last: Survey, plan: RestorePlan, failed: Failures, saved_state: Path | None) -> str:
+    """Return what is left for the operator to do, or ""."""
+    missing = _former_members(last, plan)
     if not missing:
-        return ""
-    unable = {name: plan.left_out[name] for name in plan.unable}
-    # A dead host still has the old cluster's data, which `recover` gives up only for a named side.
-    recover = recover_from(plan.targets[0])
+        outside = plan.second_cluster  # old members that are not in the inventory
+        warning = _("{sentence}.", sentence=second_cluster_warning(outside)) if outside else ""
+        return paragraphs([warning, installer_steps(first, last, saved_state)])
     return remaining_work(
-        survey, seen, missing=missing, unable=unable, second_cluster=plan.second_cluster, recover=recover, failed=failed
+        first,
+        last,
+        missing=missing,
+        unable={name: plan.left_out[name] for name in plan.unable},
+        second_cluster=plan.second_cluster,
+        # A dead host still has the old cluster's data, which `recover` gives up only for a named side.
+        recover=recover_from(plan.targets[0]),
+        failed=failed,
+        saved_state=saved_state,
     )
 
 
@@ -192,7 +212,9 @@ class RestoreRun:
             self._left_out.close(survey)
         closed = verification.ok and not self.failures
         writable = driver.moments.get("writable")
-        in_time = await_servers(seen, self.means.transport, self.means.sleep, self.means.clock)
+        first = with_pod_setups(survey, self.means.transport)
+        saved_state = self._save_rke_state(first, plan.run) if lacks_kubernetes(first, seen) else None
+        remaining = _next(first, seen, plan, self._left_out.errors, saved_state)
         return RestoreReport(
             run=plan.run,
             outcome="restored" if closed else "partial" if verification.ok else "check-failed",
@@ -204,11 +226,24 @@ class RestoreRun:
             outcomes=tuple(self.outcomes),
             failures=dict(self.failures),
             guard=self._left_out.guard,
-            kubernetes=judge_kubernetes(seen, query_control_plane(seen, self.means.transport), just_recovered=in_time),
-            next=paragraphs(
-                [*map(later_run_note, self._left_out.later_runs), _next(survey, seen, plan, self._left_out.errors)]
-            ),
+            kubernetes=check_kubernetes(self.means, seen, self.means.clock),
+            next=paragraphs([*map(later_run_note, self._left_out.later_runs), remaining]),
+            lacks_members=bool(_former_members(seen, plan)),
+            cleaning=check_backups(self.means, survey, seen) if closed and not plan.left_out else "",
         )
+
+    def _save_rke_state(self, survey: Survey, run: str) -> Path | None:
+        """Save the snapshot's RKE state beside the journal, and return that file. None if it has none that fits the hosts."""
+        state = state_file_in(self.planner.attachments(survey), survey)
+        if state is None:
+            return None
+        path = self.grip.journal.path.absolute().with_name(f"{run}-rkestate.zip")
+        try:
+            write_state_zip(path, state)
+        except InputError as error:  # the restore has succeeded all the same
+            self.means.events.note(error.message)
+            return None
+        return path
 
     def after_hold(self, driver: Driver, held: s.Stage, plan: RestorePlan) -> tuple[Survey, RestorePlan]:
         """Block the units and survey again. No unit can recreate a container from here on, so container ids are stable."""

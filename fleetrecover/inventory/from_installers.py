@@ -121,7 +121,7 @@ def _documents(text: str, source: Path) -> list[_Table]:
 
 def ask_a_node(message: str) -> InputError:
     """Return the error for a file that does not tell where etcd runs."""
-    return InputError(message, hint=_("read the members from an etcd node instead: `fleetrecover init --from HOST`"))
+    return InputError(message, hint=_("name an etcd node in place of that file: --from HOST"))
 
 
 def _external(source: Path) -> InputError:

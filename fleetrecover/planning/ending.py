@@ -8,19 +8,28 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from pathlib import Path
 
 from fleetrecover.cluster._kubeadm import awaits_join, is_stacked
 from fleetrecover.cluster.alarms import alarms_of
 from fleetrecover.cluster.certificates import files_missing
 from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.leaders import leading
+from fleetrecover.cluster.lineage import BackupLead
 from fleetrecover.cluster.members import ClusterMember, quorum
 from fleetrecover.cluster.runs import can_undo
-from fleetrecover.diagnosis._installers import REINSTALLED, etcd_only_advice, kubeadm_steps, rke_steps
+from fleetrecover.diagnosis._installers import (
+    REINSTALLED,
+    etcd_only_advice,
+    kubeadm_steps,
+    rke_steps,
+    unfinished_restore_advice,
+)
 from fleetrecover.diagnosis.advice import engine_advice, is_rke, rke_advice
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.rules._absent_disks import given_up_disk_findings
-from fleetrecover.diagnosis.rules.hosts import obstacle
+from fleetrecover.diagnosis.rules.hosts import obstacle, reset_host_findings
+from fleetrecover.diagnosis.rules.rancher_container import stand_in_findings
 from fleetrecover.diagnosis.rules.reachability import Again
 from fleetrecover.diagnosis.rules.symptoms import INCURABLE, WRONG_OWNER
 from fleetrecover.diagnosis.suggestions import RECOVER, Rerun, suggest, with_dead
@@ -41,6 +50,7 @@ from fleetrecover.language import _, formatted, joined, ngettext, term
 from fleetrecover.language.message import Message, numbered, paragraphs
 from fleetrecover.planning._failed_hosts import writable_members
 from fleetrecover.planning._way_back import way_back
+from fleetrecover.planning.clean import AcceptedLoss
 from fleetrecover.util.run_names import short_id
 from fleetrecover.util.text import by_host
 
@@ -182,6 +192,29 @@ def describe_failed(checks: Sequence[CheckResult]) -> tuple[str, str]:
     return details, next((check.cure for check in failed if check.cure), _SEE_DIAGNOSIS)
 
 
+# --- a run that has finished ---
+
+CLEAN_FINISHED = "`fleetrecover clean --finished`"
+
+
+def installer_steps(first: Survey, last: Survey, saved_state: Path | None = None) -> str:
+    """Return what the installer still has to do, or may do, after a recovery or restore; "" if there is nothing."""
+    stand_ins = (formatted("{} → {}.", each.message, each.advice) for each in stand_in_findings(last))
+    return paragraphs([etcd_only_advice(first, last, saved_state), unfinished_restore_advice(last), *stand_ins])
+
+
+def cleaning_advice(leads: Sequence[BackupLead]) -> str:
+    """Return the command that deletes the backups of the runs with these leads, and what it would lose."""
+    most = max(leads, key=lambda lead: lead.count, default=BackupLead())
+    loss = AcceptedLoss(most.count, unknown=any(lead.unknown or lead.v2_hosts for lead in leads))
+    if not loss.argument:
+        return CLEAN_FINISHED
+    command = f"fleetrecover clean --finished --accept-loss {loss.argument}"
+    if loss.unknown:
+        return _("they may hold the last copy of some writes. To lose those: `{command}`", command=command)
+    return _("they hold {lead} that the cluster lacks. To lose those: `{command}`", lead=most.told, command=command)
+
+
 # --- a run that has finished without some hosts ---
 
 
@@ -194,6 +227,7 @@ def remaining_work(
     second_cluster: Sequence[str],
     recover: Rerun = RECOVER,
     failed: Mapping[str, FleetRecoverError] | None = None,
+    saved_state: Path | None = None,
 ) -> str:
     """Return the state of a cluster that lacks some hosts, and the steps that bring them in, in a safe order.
 
@@ -211,9 +245,11 @@ def remaining_work(
         steps.append(with_dead(advice, tuple(absent)))
     reasons = {**unable, **{name: error.message for name, error in (failed or {}).items()}}
     left_out = _("Left out: {reasons}.", reasons=by_host(reasons)) if reasons else ""
+    reset = [each for name in unable for each in reset_host_findings(first, first.node(name))]
+    or_not = [_("Or, {advice}.", advice=each.advice) for each in reset]
     installer = _installers_way(first, last, missing, unable, absent)
     rest = way_back(absent, second_cluster=second_cluster, installer=installer, first=steps, recover=recover)
-    return paragraphs([_availability(last), left_out, rest, etcd_only_advice(first, last)])
+    return paragraphs([_availability(last), left_out, rest, *or_not, installer_steps(first, last, saved_state)])
 
 
 def _installers_way(

@@ -10,6 +10,7 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.verification import Verification
 from fleetrecover.errors import AGAIN, FleetRecoverError
 from fleetrecover.planning.conclusion import Excluded
+from fleetrecover.planning.ending import CLEAN_FINISHED
 from fleetrecover.planning.plan import RevisionChange
 from fleetrecover.survivor.choice import Choice
 from fleetrecover.survivor.loss import LossWindow
@@ -73,6 +74,7 @@ class RecoveryReport:
     has_backups: bool = field(default=False, kw_only=True)  # a node has one, of this run or of an earlier one
     unhealthy: tuple[str, ...] = field(default=(), kw_only=True)  # hosts not seen healthy at the end, voters or not
     after_undelete: str = field(default="", kw_only=True)  # what is left of `next` once its `undelete` has run
+    cleaning: str = field(default=CLEAN_FINISHED, kw_only=True)  # how to delete the backups; empty if not yet possible
 
     @property
     def keeps(self) -> bool:

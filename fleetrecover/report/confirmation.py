@@ -23,6 +23,7 @@ from fleetrecover.report.revision import revision_summary
 from fleetrecover.report.tables import prose
 from fleetrecover.runtime import named_by_unit
 from fleetrecover.steps import (
+    ROLLING,
     AddMember,
     AdoptSeed,
     EnsureImage,
@@ -178,7 +179,7 @@ def downtime(survey: Survey, plan: Plan | RestorePlan | UndoPlan) -> str:
     fenced = {step.node for step in steps if isinstance(step, Fence | StopUnit)}
     # A member with an old CA cannot be queried, but may still serve the clients that are connected.
     serving = [node.name for node in survey.nodes if node.name in fenced and (node.healthy or node.runs_with_old_ca)]
-    dependents = sorted({name for step in steps if isinstance(step, StopNeighbours) for name in step.names})
+    dependents = sorted({name for step in steps if isinstance(step, StopNeighbours) for name in step.names} - {ROLLING})
     stopped = [_("etcd is stopped on {serving}", serving=_names(serving, "host"))] if serving else []
     if dependents:  # An undo's plan names them whether they exist or not.
         names = _("etcd's dependents") if isinstance(plan, UndoPlan) else _names(dependents, _("container"))

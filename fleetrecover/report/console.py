@@ -14,6 +14,7 @@ from fleetrecover.cluster.instances import called, own_container, own_name
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.supervisors import supervised_elsewhere
 from fleetrecover.diagnosis.advice import missing_permission, permission_advice
+from fleetrecover.diagnosis.kubernetes import READY
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.supervisors import unit_findings
 from fleetrecover.diagnosis.verification import Verification
@@ -23,6 +24,7 @@ from fleetrecover.language import Translated, _, counted, formatted, joined, pad
 from fleetrecover.language.message import with_line_breaks
 from fleetrecover.model import Fleet
 from fleetrecover.planning.conclusion import Conclusion, blocked_by, blocking_cause, non_voters, what_next
+from fleetrecover.planning.ending import CLEAN_FINISHED
 from fleetrecover.planning.plan import Plan
 from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.report._locks import print_leased
@@ -340,8 +342,8 @@ def print_report(out: Console, report: RecoveryReport, *, whole: bool = False) -
         return
     if report.judgement is not None:
         print_verification(out, report.judgement, whole=whole, dead=report.dead)
-    # `clean` refuses until every host is a member.
-    print_follow_up(out, report.run, backups=report.outcome == "recovered" and report.keeps and not report.left_out)
+    can_clean = report.outcome == "recovered" and not report.left_out
+    print_follow_up(out, report.run, backups=report.keeps, complete=can_clean, cleaning=report.cleaning)
     prose(out, _result(report), then="  ", style="bold")
     if whole:
         print_times(out, report.seconds_to_writable, report.seconds_to_whole)
@@ -359,15 +361,14 @@ def print_times(out: Console, writable: float | None, complete: float | None) ->
         out.print(_("Writable after {writable} s, complete after {seconds} s.", writable=writable, seconds=complete))
 
 
-def print_follow_up(out: Console, run: str, *, backups: bool, complete: bool = True, remaining: str = "") -> None:
-    """Print the commands for after a run: its report, with `backups` their deletion, and the `remaining` work."""
+def print_follow_up(
+    out: Console, run: str, *, backups: bool, complete: bool = True, remaining: str = "", cleaning: str = CLEAN_FINISHED
+) -> None:
+    """Print the commands for after a run: its report, the `cleaning` of its `backups`, and the `remaining` work."""
     short = short_id(run)
     prose(out, f"`fleetrecover report {short} --html report.html`", first=padded(_("Report:"), 17), then=" " * 17)
-    if backups:
-        clean = "`fleetrecover clean --finished`"
-        if not complete:  # `clean` refuses until then
-            clean = _("{command} (once every host is a member)", command=clean)
-        prose(out, padded(_("Delete backups:"), 17) + clean, then=" " * 17)
+    if backups and complete and cleaning:  # `clean` refuses until every host is a member
+        prose(out, padded(_("Delete backups:"), 17) + cleaning, then=" " * 17)
     if remaining:
         out.print()
         prose(out, with_line_breaks(remaining), then="")
@@ -394,6 +395,9 @@ def print_verification(out: Console, verification: Verification, *, whole: bool,
     prose(out, line, then="  ")
     shown = verification.checks if whole else tuple(check for check in checks if check.status != "ok")
     print_judgement(out, replace(verification, checks=shown))
+    for check in checks:
+        if check.name == READY and check not in shown:
+            prose(out, _("Kubernetes: the API server is ready {on_hosts}", on_hosts=check.detail), then="  ")
 
 
 def _result(report: RecoveryReport) -> str:

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any
 from rich.console import Console
 
 from fleetrecover.language import _, counted, joined, term
-from fleetrecover.planning.left_out import second_cluster_warning
 from fleetrecover.records.documents import SCHEMA, checks_document, losses_field, stages_document
 from fleetrecover.report._locks import print_leased
 from fleetrecover.report.confirmation import restore_word
@@ -315,10 +314,7 @@ def print_restored(out: Console, report: RestoreReport, *, whole: bool = False) 
         prose(out, tested)
     if whole:
         print_times(out, report.seconds_to_writable, report.seconds_to_whole)
-    remaining = report.next
-    if report.plan.second_cluster and not remaining:  # the old members are not in the inventory
-        remaining = _("{sentence}.", sentence=second_cluster_warning(report.plan.second_cluster))
-    print_follow_up(out, report.run, backups=True, complete=not report.plan.left_out, remaining=remaining)
+    print_follow_up(out, report.run, backups=True, remaining=report.next, cleaning=report.cleaning)
 
 
 def restored_document(cluster: str, report: RestoreReport) -> dict[str, Any]:

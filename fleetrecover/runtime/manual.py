@@ -233,4 +233,12 @@ def rke_up() -> str:
     return "rke up"
 
 
+RKE_STATE_FILE = "cluster.rkestate"
+
+
+def extract_rke_state(archive: str) -> str:
+    """Write RKE's state file from a zip into the current directory, with its stored mode, unless one is there."""
+    return join(("unzip", "-n", archive, RKE_STATE_FILE))
+
+
 keep_old_names(__name__)

@@ -55,6 +55,7 @@ class RkeSource:
     certificates: Bundle = field(default_factory=dict)
     problem: str = ""
     is_damaged: bool = False  # it is there, but cannot be read
+    state_file: bytes = b""  # the whole state, if it is one
 
 
 _read: dict[Host, _Stored] = {}
@@ -96,7 +97,8 @@ def of_state(name: str, called: str, text: bytes) -> RkeSource:
     """Return the source that the JSON of a state file is."""
     try:
         document = load_json(text, called)
-        return RkeSource(name, called, etcd_settings(document, called), etcd_certificates(document, called))
+        settings, certificates = etcd_settings(document, called), etcd_certificates(document, called)
+        return RkeSource(name, called, settings, certificates, state_file=text)
     except FormatError as error:
         return unusable(called, error)
 

@@ -5,16 +5,18 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from contextlib import nullcontext
+from dataclasses import replace
 
 from fleetrecover import limits
 from fleetrecover.cluster.distributions import server_of
 from fleetrecover.cluster.instances import own_name
 from fleetrecover.commands.base import Probe
+from fleetrecover.commands.causes import pod_setup
 from fleetrecover.commands.distributions import readiness
 from fleetrecover.commands.kubernetes import ApiServer, api_server
 from fleetrecover.diagnosis.kubernetes import ControlPlane
 from fleetrecover.errors import RemoteError
-from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.facts import NodeFacts, PodSetup, Survey
 from fleetrecover.language import _
 from fleetrecover.model import Host, ReportingTransport, Transport
 from fleetrecover.remote import look_at
@@ -68,6 +70,19 @@ def await_servers(
             if waiting:
                 sleep(limits.POLL)
     return not waiting
+
+
+def with_pod_setups(survey: Survey, transport: Transport) -> Survey:
+    """Add `pod_setup` for the hosts whose etcd a run has created. A survey reads it only for a host without any."""
+    hosts = [
+        node.host for node in survey.nodes if node.pod_setup is None and any(each.made_by for each in node.containers)
+    ]
+    if not hosts:
+        return survey
+    answers = look_at(hosts, lambda host: NodeReader(host, transport).read(pod_setup()))
+    found = {name: each for name, each in answers.items() if isinstance(each, PodSetup)}
+    nodes = (replace(node, pod_setup=found.get(node.name, node.pod_setup)) for node in survey.nodes)
+    return replace(survey, nodes=tuple(nodes))
 
 
 def _current_revision(survey: Survey, transport: Transport) -> int | None:

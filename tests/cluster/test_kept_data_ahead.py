@@ -92,7 +92,7 @@ def test_data_withdrawn_by_an_undo_is_counted_from_its_own_reset() -> None:
     late = replace(TAKEN_OUT, term=3 * NEW_TERM)
     assert count(beyond(late)) == (5, 10)
     assert (
-        "bootstrapped again" in beyond(late, mine=finished_run_dir(FIRST_RUN, replace(FORK_PROOF, ended=0))).unknown[0]
+        "later Raft term" in beyond(late, mine=finished_run_dir(FIRST_RUN, replace(FORK_PROOF, ended=0))).unknown[0]
     ), "its term is all that is known"
     assert count(
         beyond(replace(TAKEN_OUT, revision=55, commit=60, written=60), finished_run_dir(FIRST_RUN), run=SECOND_RUN)
@@ -226,9 +226,9 @@ def test_a_backup_has_no_lead_if_the_live_wal_does_not_contradict_its_last_write
     assert count(beyond(found, by=serves(found=log(1, entries)))) == (0, 0)
 
 
-def test_a_backup_with_a_higher_term_than_the_cluster_means_that_it_was_rebootstrapped() -> None:
+def test_a_backup_with_a_higher_term_than_the_cluster_cannot_be_compared() -> None:
     ahead = data("discarded-1", term=3 * NEW_TERM)
-    assert "bootstrapped again" in beyond(ahead).unknown[0]
+    assert "later Raft term" in beyond(ahead).unknown[0]
     lags = replace(serves(), host=replace(serves().host, name="n4"))
     late = survey(serves(3 * NEW_TERM), lags, node(2, keeps=(replace(finished_run_dir(FIRST_RUN), kept=(ahead,)),)))
     assert count(ahead_of_serving(late, FIRST_RUN)) == (0, 0)

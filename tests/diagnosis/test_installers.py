@@ -3,6 +3,7 @@
 import posixpath
 import re
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -13,8 +14,8 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.hosts import obstacle
 from fleetrecover.docker.argv import from_argv
 from fleetrecover.etcd.config import EtcdConfig
-from fleetrecover.facts import Launcher, PodSetup
-from fleetrecover.planning.ending import remaining_work
+from fleetrecover.facts import Certificate, FileFault, Launcher, PodSetup
+from fleetrecover.planning.ending import installer_steps, remaining_work
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import RemoveMember
 from tests.fakes import surveys
@@ -157,3 +158,50 @@ def test_the_old_member_of_a_reinstalled_host_is_removed_but_not_one_that_kubead
     plan = make_plan(seen, diagnose(seen, options), options, run="r1", started="")
     assert [step.member_id for step in plan.steps if isinstance(step, RemoveMember)] == removed
     assert plan.unable == ("etcd3",)
+
+
+@pytest.mark.parametrize("among", [(1,), (1, 2), (1, 2, 3)])
+def test_rkes_steps_say_that_writes_pause_below_three_members(among):
+    nodes = [serving(number, among, containers=(surveys.container(labels=RKE),)) for number in among]
+    [note] = rke_findings(survey(*nodes, off(4)))
+    assert ("Writes pause" in note.advice) is (len(among) < 3)
+
+
+def restored(*setups, **more):
+    """The surveys before and after a restore onto hosts without containers."""
+    numbers = tuple(range(1, len(setups) + 1))
+    first = survey(*(blank(number, pod_setup=setup) for number, setup in zip(numbers, setups, strict=True)))
+    return first, survey(*(serving(n, numbers, containers=(surveys.container(labels=RKE),), **more) for n in numbers))
+
+
+@pytest.mark.parametrize(
+    ("saved", "first_step"),
+    [
+        (Path("/my state/r.zip"), "`unzip -n '/my state/r.zip' cluster.rkestate`"),
+        (None, "make sure that cluster.rkestate"),
+    ],
+)
+def test_hosts_that_all_have_only_etcd_get_the_state_file_before_rke_up(saved, first_step):
+    steps = installer_steps(*restored(PodSetup.NOT_A_NODE, PodSetup.NOT_A_NODE), saved)
+    marks = ["Kubernetes is not running on etcd1, etcd2", first_step, "`rke up`", "In Rancher"]
+    assert sorted(marks, key=steps.index) == marks
+
+
+def test_hosts_that_are_still_nodes_need_no_state_file():
+    assert installer_steps(*restored(None, None)) == ""
+    steps = installer_steps(*restored(None, PodSetup.NOT_A_NODE))
+    assert steps.startswith("etcd2 has only etcd") and "rkestate" not in steps
+
+
+@pytest.mark.parametrize(("helper", "warns"), [("etcd-restore", True), ("etcd-rolling-snapshots", False)])
+def test_a_restore_that_rancher_may_repeat_is_named(helper, warns):
+    steps = installer_steps(*restored(None, helpers=((helper, "exited"),)))
+    assert ("etcd-restore on etcd1. Rancher may run that restore again" in steps) is warns
+
+
+@pytest.mark.parametrize("absent", [True, False])
+def test_a_host_without_data_and_certificates_may_have_been_removed_on_purpose(absent):
+    faults = (FileFault("/ssl/peer.pem", "does not exist", absent=True),) if absent else ()
+    lacking = Certificate("/ssl/peer.pem", "", "", "", False, (), None, None, faults=faults)
+    screen = last_screen(survey(serving(), node(2, certificates=(lacking,))), unable=["etcd2"])
+    assert ("remove etcd2 from the inventory" in screen) is absent

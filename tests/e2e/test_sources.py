@@ -12,7 +12,7 @@ import pytest
 from fleetrecover.lab import kubeadm, pki, pods, rke
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import manual
-from tests.e2e.advice import ACCOUNT, types
+from tests.e2e.advice import ACCOUNT, quoted, type_line, types
 from tests.e2e.newcomer import newcomer_fixture  # noqa: F401 - a fixture
 from tests.e2e.test_certificates import NAME, state_of
 from tests.e2e.test_common_outages import (
@@ -186,6 +186,7 @@ def snapshot_of(lab):
         (in_a_bundle, "pki.bundle"),
     ],
 )
+@types(manual.extract_rke_state)
 def test_a_snapshot_alone_is_enough(newcomer, files_with_state, source):
     """`rke remove` has run on every host. The bundle of RKE 0.1 names no image, so the restore asks for one."""
     lab, operator = newcomer(3, "3.5.16")
@@ -204,6 +205,21 @@ def test_a_snapshot_alone_is_enough(newcomer, files_with_state, source):
     assert (restored.code, source in " ".join(restored.text.split())) == (0, True)
     assert_served(lab, keys)
     assert all("kube-ca-key" not in lab.shell(host.name, f"ls {rke.SSL}") for host in lab.hosts)
+    assert "Kubernetes is not running" in restored.text and "rke up" in quoted(restored.text)
+    extracting = [line for line in quoted(restored.text) if line.startswith("unzip ")]
+    assert len(extracting) == (files_with_state is not in_a_bundle)
+    for line in extracting:
+        assert_writes_the_state_file_once(lab, line, operator.home)
+
+
+def assert_writes_the_state_file_once(lab, line, directory):
+    file = directory / "cluster.rkestate"
+    assert type_line(f"cd {directory}; {line}").code == 0
+    bundle = json.loads(file.read_text())["desiredState"]["certificatesBundle"]
+    assert bundle["kube-ca"]["certificatePEM"].strip() == lab.shell("etcd1", f"cat {rke.SSL}/kube-ca.pem").strip()
+    assert file.stat().st_mode & 0o777 == 0o600
+    file.write_text("mine")
+    assert (type_line(f"cd {directory}; {line}").code, file.read_text()) == (0, "mine")
 
 
 def test_a_host_of_the_snapshot_that_is_silent_or_has_other_data_is_left_out(newcomer):

@@ -227,7 +227,7 @@ def test_any_other_file_gets_one_sentence_and_is_not_given_to_ansible(init, monk
     sentence, hint = said.splitlines()
     assert made is None
     assert sentence.endswith(f"{name}: neither an RKE cluster.yml nor a file of Ansible, kubeasz, KubeKey or sealos")
-    assert "`fleetrecover init --from HOST`" in hint
+    assert "--from HOST" in hint
 
 
 def test_a_plain_list_of_hosts_is_ansibles_if_a_group_is_named(init):

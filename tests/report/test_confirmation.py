@@ -8,7 +8,7 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.report.confirmation import consequences, print_summary
-from fleetrecover.steps import Fence, Stage
+from fleetrecover.steps import ROLLING, Fence, Stage, StopNeighbours
 from fleetrecover.survivor.choice import CONDITION, ProofKind
 from tests.diagnosis.builders import healthy_survey, with_node_facts
 from tests.report.test_console import RUN, Screen, fleet
@@ -78,3 +78,14 @@ def test_only_the_verbose_summary_says_what_happens_if_a_host_fails(whole):
     screen = Screen(80)
     print_summary(screen.out, *fleet(3), whole=whole)
     assert ("On failure:" in screen.text) is whole
+
+
+@pytest.mark.parametrize(
+    ("names", "said"),
+    [((ROLLING,), "none added (the cluster is already down)"), ((ROLLING, "kubelet"), "kubelet will be restarted")],
+)
+def test_the_container_that_takes_snapshots_is_no_downtime(names, said):
+    survey, diagnosis, plan = fleet(3)
+    step = plan.steps[0]
+    stopping = Stage("fence", "", ((StopNeighbours(step.node, step.paths, step.data, names),),))
+    assert summary(survey, diagnosis, replace(plan, stages=(stopping,)))["Downtime"] == said

@@ -7,8 +7,10 @@ import pytest
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.kubernetes import READY
 from fleetrecover.diagnosis.rules.certificates import BAD_FILE
 from fleetrecover.diagnosis.suggestions import suggest
+from fleetrecover.diagnosis.verification import CheckResult
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import Certificate, FileFault
 from fleetrecover.planning.conclusion import combine
@@ -130,3 +132,13 @@ def test_recover_does_not_advise_itself_above_its_prompt(advice, is_shown):
     )
     text = screen.file.getvalue()
     assert ("/ssl/n2.pem" in text, "copies them" in text) == (True, is_shown)
+
+
+@pytest.mark.parametrize("ready", [True, False])
+def test_the_last_screen_says_that_the_api_server_is_ready_only_if_that_was_seen(ready):
+    __, report = without("n3")
+    check = CheckResult(
+        READY, True, "on n1, n2" if ready else "run `fleetrecover verify` in a minute", unknown=not ready
+    )
+    text = shown(replace(report, judgement=replace(report.judgement, checks=(check,))))
+    assert ("Kubernetes: the API server is ready on n1, n2" in text) is ready

@@ -18,6 +18,7 @@ import fleetrecover.apply.driver
 import fleetrecover.facts
 import fleetrecover.flows._leave_out
 import fleetrecover.flows._replan
+import fleetrecover.flows.last_checks
 import fleetrecover.flows.new_hosts
 import fleetrecover.flows.observe
 import fleetrecover.flows.recover
@@ -271,6 +272,7 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
         "Driver": Hands,
         "losses_of_choice": lambda *_: None,
     },
+    fleetrecover.flows.last_checks: {"take_survey": survey_of, "look_at_kept": kept_of},
     fleetrecover.flows._replan: {"new_run": Clock.new_run},
     fleetrecover.flows.undo: {**_IN_UNDO, "losses_of_undo": lambda *_: None},
     fleetrecover.flows.new_hosts: {"latest_attachments": lambda *_: Attachments()},  # a world has no snapshots

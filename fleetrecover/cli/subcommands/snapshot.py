@@ -209,7 +209,7 @@ def restore(
         print_json(restored_document(fleet.cluster, report))
     else:
         print_restored(settings.out, report, whole=settings.verbose)
-    if report.next or not report.verification.ok:
+    if report.lacks_members or not report.verification.ok:
         raise typer.Exit(Degraded.code)
 
 

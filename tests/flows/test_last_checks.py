@@ -1,0 +1,92 @@
+"""The last screen offers the `clean` that works, and RKE's state file only if it has the CA in use."""
+
+import json
+import zipfile
+from types import SimpleNamespace
+from unittest import mock
+
+import pytest
+
+from fleetrecover.cluster.certificates import authorities_in
+from fleetrecover.cluster.lineage import BackupLead
+from fleetrecover.errors import RemoteError
+from fleetrecover.facts import RUN_LABEL, Certificate, PodSetup, RunDir
+from fleetrecover.flows import last_checks
+from fleetrecover.flows._rke_sources import state_file_in, write_state_zip
+from fleetrecover.lab import pki
+from fleetrecover.planning.ending import CLEAN_FINISHED, cleaning_advice
+from fleetrecover.snapshots.archive import Attachments
+from fleetrecover.survey.kubernetes import with_pod_setups
+from tests.fakes.logs import log
+from tests.fakes.surveys import container, node, survey
+from tests.fakes.transport import FakeTransport
+from tests.worlds.builders import off, on, product, say, serving, stopped  # noqa: F401 - product is a fixture
+
+
+@pytest.mark.parametrize(
+    ("leads", "accepted"),
+    [
+        ([BackupLead(revisions=3), BackupLead(entries=9)], "9"),
+        ([BackupLead(unknown=("why",))], "unknown"),
+        ([BackupLead(revisions=3), BackupLead(v2_hosts=("n1",))], "3,unknown"),
+    ],
+)
+def test_backups_that_clean_would_refuse_get_the_option_with_its_cost(leads, accepted):
+    advice = cleaning_advice(leads)
+    assert advice.endswith(f"To lose those: `fleetrecover clean --finished --accept-loss {accepted}`")
+    assert cleaning_advice([BackupLead()]) == CLEAN_FINISHED
+
+
+def recovered_from_an_old_disk(missed):
+    """n1 is chosen although it has missed some writes."""
+    world = serving(3, 5)
+    off(world, "n1")
+    world.client_writes(missed)
+    stopped(world)
+    on(world, "n1")
+    return world, say(world, "recover", survivor="n1").report
+
+
+@pytest.mark.parametrize("missed", [0, 3])
+def test_plain_clean_is_offered_exactly_if_it_works(missed):
+    world, report = recovered_from_an_old_disk(missed)
+    assert (report.cleaning == CLEAN_FINISHED) is (missed == 0)
+    assert (say(world, "clean", run=report.run).code == 0) is (missed == 0)
+
+
+def test_backups_that_cannot_be_read_get_no_command_and_fail_no_run():
+    with mock.patch.object(last_checks, "look_at_kept", side_effect=RemoteError("n2", "timed out")):
+        __, report = recovered_from_an_old_disk(3)
+    assert (report.outcome, "`" in report.cleaning, "timed out" in report.cleaning) == ("recovered", False, True)
+
+
+def test_nothing_is_read_if_only_the_survivor_had_data():
+    first = survey(node(1, log(1, [(2, 9)])), node(2))
+    last = survey(node(1, keeps=(RunDir("r1", "/k/r1", None, original=True, finished=True),)), node(2))
+    assert last_checks.check_backups(SimpleNamespace(), first, last, survivor="etcd1") == CLEAN_FINISHED
+
+
+def state_with(ca):
+    return json.dumps({"currentState": {"certificatesBundle": {"kube-ca": {"certificatePEM": ca.decode()}}}}).encode()
+
+
+def test_only_a_state_with_the_ca_in_use_is_offered():
+    ours, other = pki.Authority().certificate, pki.Authority().certificate
+    in_use = Certificate("/peer.pem", "", "", "", False, (), True, True, authorities=authorities_in(ours))
+    hosts = survey(node(1, certificates=(in_use,)))
+    assert state_file_in(Attachments(rke_state=state_with(ours)), hosts) == state_with(ours)
+    assert state_file_in(Attachments(rke_state=state_with(other)), hosts) is None
+    assert state_file_in(Attachments(rke_state=b"{"), hosts) is None
+
+
+def test_the_saved_state_is_private(tmp_path):
+    write_state_zip(path := tmp_path / "state.zip", b"{}")
+    with zipfile.ZipFile(path) as archive:
+        [entry] = archive.infolist()
+    assert (path.stat().st_mode, entry.filename, entry.external_attr >> 16) == (0o100600, "cluster.rkestate", 0o100600)
+
+
+def test_a_resumed_restore_still_sees_that_its_hosts_are_no_nodes():
+    hosts = survey(node(1, containers=(container(labels={RUN_LABEL: "r1"}),)), node(2))
+    seen = with_pod_setups(hosts, FakeTransport({name: {"pod-setup": "not-a-node"} for name in ("etcd1", "etcd2")}))
+    assert [each.pod_setup for each in seen.nodes] == [PodSetup.NOT_A_NODE, None]
