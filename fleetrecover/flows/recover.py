@@ -154,6 +154,8 @@ class _Recover(Flow[Planned, RecoveryReport]):
         if plan.remedy is not Remedy.RESET and (plan.given_up or plan.resumed) and report.outcome == "recovered":
             ways = ways_to_undelete(seen.survey, self.env.transport, plan.run)
             report = replace(report, next=paragraphs([*ways, report.next]), after_undelete=report.next)
+            if ways:  # the backups have the only copy of those keys
+                report = replace(report, cleaning="")
         return replace(report, losses=seen.losses or run.losses, loss_window=diagnosis.loss_window(seen.survey))
 
     def ended(self, result: RecoveryReport) -> Mapping[str, Any]:
