@@ -135,6 +135,11 @@ LONGEST = (
     "test_large_data.py",
     "test_recover.py",
     "test_lint.py",
+    # These cache the parsed sources. At the head of a worker's part, no other worker takes half of them and parses again.
+    "test_releases.py",
+    "test_layers.py",
+    "test_catalogue.py",
+    "test_manual.py",
 )
 
 

@@ -271,7 +271,7 @@ def test_the_schedule_prunes_nothing_after_the_cluster_was_wiped(shell: list[str
     assert len(node.names) == 2, "what was there serves again"
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("revisions", "paused"),
     [
@@ -401,7 +401,7 @@ def test_a_stopped_clock_never_overwrites_a_snapshot(shell: list[str], tmp_path:
     assert (node.snapshots / only).read_bytes() == b"the older one"
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_pruning_by_age_is_skipped_right_after_a_clock_jump(shell: list[str], tmp_path: Path) -> None:
     """The clock is suddenly years ahead: by their age all would go at once."""
     node = Node(tmp_path, shell, keep=9, keep_for=3600)

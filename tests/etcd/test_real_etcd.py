@@ -104,6 +104,7 @@ def test_advancing_the_commit_index_keeps_the_last_acknowledged_write(version: s
     assert after.cluster_id == log.cluster_id
 
 
+@pytest.mark.slow
 def test_without_advancing_the_commit_index_the_last_write_is_lost(version: str, tmp_path: Path) -> None:
     """The fault that the record is there for; without it the test above would prove nothing."""
     survivor, last = killed_cluster(version, tmp_path / "cluster")

@@ -100,7 +100,7 @@ def test_a_run_is_not_resumed_from_another_host_that_has_its_survivors_name(
     assert leader is None, f"{again.code} {again.message}: {len(leader.disk.writes) if leader.disk else 0} of 30 writes"
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_the_later_of_two_open_runs_is_resumed_even_if_an_earlier_bastions_clock_was_ahead(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -250,7 +250,7 @@ def differences(before, after):
     }
 
 
-@pytest.mark.sampled(first=0)
+@pytest.mark.slow
 @pytest.mark.parametrize("leaves", [(30, 31, 32, -40), (30,)])
 def test_the_loss_of_a_truncated_database_is_called_unknown(pasts, hosts, leaves):
     """The WAL cannot name the keys that were written before it begins."""
@@ -275,7 +275,7 @@ def late_leaf_zeroed(member, _past):
     damage.overwrite(member / "snap/db", damage.leaves(member)[-40] * damage.PAGE, bytes(damage.PAGE))
 
 
-@pytest.mark.sampled(first=0)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "faults", [[late_leaf_zeroed], [damage.middle_leaf_short], [damage.slightly_behind, damage.wrong_bytes_in_wal]]
 )

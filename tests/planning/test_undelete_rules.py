@@ -360,7 +360,7 @@ def test_every_plan_keeps_the_rules_and_every_rule_is_needed():
     assert all(met[case] >= 5 for case in cases), met
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_what_went_just_before_its_namespace_is_named_and_the_printed_command_brings_it():
     followed = 0
     for seed in SEEDS:
