@@ -69,9 +69,10 @@ def test_an_etcd_process_that_docker_lost_track_of_is_fenced(fleet: Fleet) -> No
     """An engine that died in the middle of a start calls stopped what writes to the data, and cannot start it any more."""
     lab, tool = fleet(3, "3.5.30")
     keys = lab.client().fill("/before/", 200)
+    container = lab.shell("etcd1", "docker inspect -f '{{.Id}}' etcd").strip()
     lab.stop_dockerd("etcd1", crash=True)
-    forget = """sed -i 's/"Running":true/"Running":false/; s/"Pid":[0-9]*/"Pid":0/' /var/lib/docker/containers/*/config.v2.json"""
-    lab.shell("etcd1", forget)
+    forget = """sed -i 's/"Running":true/"Running":false/; s/"Pid":[0-9]*/"Pid":0/'"""
+    lab.shell("etcd1", f"{forget} /var/lib/docker/containers/{container}/config.v2.json")
     lab.start_dockerd("etcd1")
     assert b"in use" in lab.exec("etcd1", ["docker", "start", "etcd"]).stderr
     assert etcds(lab)["etcd1"] == 1

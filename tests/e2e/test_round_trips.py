@@ -24,6 +24,8 @@ MOST = 30
 """Round trips of a reseed. A poll counts once, and so does reading a database level by level."""
 FOR_THE_BUMP = 16
 """Additional round trips of a revision bump: two more boots, and the patch with its read-back."""
+FOR_ROLLING_SNAPSHOTS = 3
+"""RKE's snapshot container is started again at the end: the run's record is read, it is started, and it is checked."""
 
 
 @pytest.mark.slow
@@ -40,5 +42,5 @@ def test_a_reseed_stays_within_its_round_trip_budget(
         report = recover(means, RecoverOptions(method="reseed", keep_revision=keep))
     assert report.outcome == "recovered"
     waited = [each for each, _ in groupby(row.named)]
-    assert len(waited) <= MOST + (0 if keep else FOR_THE_BUMP), "\n".join(waited)
+    assert len(waited) <= MOST + FOR_ROLLING_SNAPSHOTS + (0 if keep else FOR_THE_BUMP), "\n".join(waited)
     assert_whole(lab, tool, acknowledged)
