@@ -169,7 +169,7 @@ def open_fleet(only: str | None = None) -> Iterator[tuple[Fleet, Transport]]:
             settings.connection = settings.etcd_login = None
 
 
-class _StartOver(Exception):  # noqa: N818 - it is no error
+class _StartOver(Exception):
     """The operator has given etcd's password, so the command must query the nodes again."""
 
 

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 
 from rich.console import Console
 
+from fleetrecover.cluster.authentication import has_denied_access
 from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.histories import recoveries_that_lost
-from fleetrecover.cluster.authentication import has_denied_access
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.result import Diagnosis, Verdict

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from fleetrecover.cluster._disks import unread_disk
 from fleetrecover.cluster._removed import describe_removal
+from fleetrecover.cluster.authentication import has_denied_access
 from fleetrecover.cluster.declared_dead import resolved
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.leaders import leads_without_wal
@@ -211,6 +212,8 @@ def may_be_electing(survey: Survey) -> bool:
     election may have ended between the two reads.
     """
     if survey.healthy or any(map(leads_without_wal, survey.nodes)):
+        return False
+    if any(map(has_denied_access, survey.nodes)):  # no wait would change that answer
         return False
     nodes = tuple(replace(node, db=None) if Replica.of(node).lost_wal_entries else node for node in survey.nodes)
     candidates = candidates_of(replace(survey, nodes=nodes), RecoverOptions())

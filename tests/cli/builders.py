@@ -2,6 +2,7 @@
 
 import os
 from contextlib import ExitStack
+from pathlib import Path
 from unittest import mock
 
 import fleetrecover.remote
@@ -24,7 +25,7 @@ def type_on_terminal(situation, line, answers, directory, *, patches=(), hosts=N
 
     def command():
         if not has_terminal:
-            with open(os.devnull) as nothing, mock.patch("sys.stdin", nothing):
+            with Path(os.devnull).open() as nothing, mock.patch("sys.stdin", nothing):
                 return run()
         return run()
 

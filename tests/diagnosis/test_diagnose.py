@@ -18,7 +18,7 @@ from fleetrecover.etcd.log import Position
 from fleetrecover.facts import NodeFacts, Problem, RunDir, RunManifest, Survey
 from fleetrecover.survivor.accounting import unqueried_quorum
 from fleetrecover.survivor.choice import ProofKind
-from fleetrecover.survivor.evidence import candidates_of
+from fleetrecover.survivor.evidence import candidates_of, may_be_electing
 from tests.diagnosis.builders import DOWN, assert_blocked, rebootstrapped_member, unreachable_node
 from tests.fakes.logs import FIVE, configuration, log
 from tests.fakes.nodes import make_container
@@ -89,7 +89,8 @@ class TestReportedLeader:
         follower = replace(follower, status=replace(follower.status, problem=error))
         found = diagnose(survey(node(1, None), follower, node(3, None)), RecoverOptions())
         assert_blocked(found, code)
-        without_status = (replace(mute(n), status_problem=Problem("command", error)) for n in (1, 2, 3))
+        without_status = [replace(mute(n), status_problem=Problem("command", error)) for n in (1, 2, 3)]
+        assert may_be_electing(survey(*without_status)) is (code == "slow")
         for cause in (found.cause, diagnose(survey(*without_status), RecoverOptions()).cause):
             assert (" stop " in cause.advice, "ETCDCTL_USER" in cause.advice) == (code == "slow", code != "slow")
 
