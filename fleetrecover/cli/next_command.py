@@ -103,7 +103,7 @@ def _run(command: Rerun) -> int:
 
 
 def _announce(command: Rerun) -> None:
-    say(_("Continuing with `{command}`", command=command))
+    say(_("Continuing with: `{command}`", command=command))
 
 
 def _ask_whether_dead(fleet: Fleet, refusal: FleetRecoverError) -> bool:

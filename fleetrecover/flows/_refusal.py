@@ -55,7 +55,8 @@ def harmless_command(survey: Survey, options: RecoverOptions, diagnosis: Diagnos
     given_up = by_cluster(survey, (side for side in cause.sides if command.survivor not in side))
     # Only the operator may choose between two sides with writes. test_two_sides_with_writes_are_refused
     are_empty = bool(given_up) and all(side.empty and not side.has_v2_keys for side in given_up)
-    return command if are_empty or diagnosis.can_undelete else None
+    keeps_every_key = diagnosis.can_undelete and survey.node(command.survivor).healthy
+    return command if are_empty or keeps_every_key else None
 
 
 def with_restore_options(advice: str, options: RecoverOptions) -> str:

@@ -31,7 +31,14 @@ from fleetrecover.facts import Survey
 from fleetrecover.flows._locks import with_leased_keys
 from fleetrecover.flows._lost_writes import ways_to_undelete
 from fleetrecover.flows.losses import losses_of_choice
-from fleetrecover.flows.observe import RecoverEnvironment, concluded, effective, look, look_after_stop, offering_next_command
+from fleetrecover.flows.observe import (
+    RecoverEnvironment,
+    concluded,
+    effective,
+    look,
+    look_after_stop,
+    offering_next_command,
+)
 from fleetrecover.flows.recover_run import RecoveryRun
 from fleetrecover.flows.salvage import check_ahead
 from fleetrecover.flows.session import Environment, Flow, NothingToDo, Observation, RunHandle, carry_out, hold_nodes

@@ -61,7 +61,8 @@ def returned():
     record = finished_run_dir(FIRST_RUN, replace(FORK_PROOF, cluster_id=cluster, last=30))
     for number in (1, 2):
         own = log(number, [(4, 30), (NEW_TERM, 9)], cluster=cluster, voters=(1, 2))
-        survey = with_node_facts(survey, f"n{number}", log=own, members=members, keeps=(record,))
+        status = replace(survey.node(f"n{number}").status, raft_term=NEW_TERM)
+        survey = with_node_facts(survey, f"n{number}", log=own, status=status, members=members, keeps=(record,))
     stopped = lost(wiped=0).survey().node("n3")
     ahead = replace(stopped, log=log(3, [(4, 35)], cluster=cluster), db=database(25, applied=35))
     return Situation(replace(survey, nodes=(*survey.nodes[:2], ahead)))
@@ -95,7 +96,9 @@ def test_the_plan_is_shown_after_one_login_and_cancelling_prints_the_command(sta
 @pytest.mark.parametrize("options", ["--yes fake", "--json", "--dry-run", ""], ids=lambda each: each or "no-terminal")
 def test_an_unattended_recover_does_not_go_on(state, options, tmp_path):
     situation, patches, code, command, __ = STATES[state]
-    done = type_on_terminal(situation(), f"recover {options}", {}, tmp_path, patches=patches, has_terminal=bool(options))
+    done = type_on_terminal(
+        situation(), f"recover {options}", {}, tmp_path, patches=patches, has_terminal=bool(options)
+    )
     has_empty_plan = (state, options) == ("silent", "--dry-run")
     assert (done.code, done.asked) == (0 if has_empty_plan else code, ())
     assert command in commands_in(done.text) and "Continuing" not in done.text
@@ -109,7 +112,7 @@ def test_a_snapshot_of_another_cluster_is_refused(tmp_path):
 
 
 def test_a_cluster_that_serves_is_never_restored_over(tmp_path):
-    survey = two_sides(0).survey
+    survey = two_sides(1).survey
     survey = with_node_facts(survey, "n1", log=None, log_problem=Problem("corrupt", "the WAL is damaged"))
     done = type_on_terminal(Situation(survey, catalogue=SNAPSHOTS), "recover", {}, tmp_path)
     assert (done.code, done.asked, "--replace-living" in done.text) == (12, (), True)
