@@ -17,7 +17,11 @@ if TYPE_CHECKING:
 
 Dead = Annotated[
     list[str] | None,
-    typer.Option("--dead", metavar="NAME", help=_("A host that is off, and stays off until this command ends. Repeat it, or write a,b.")),
+    typer.Option(
+        "--dead",
+        metavar="NAME",
+        help=_("A host that is off, and stays off until this command ends. Repeat it, or write a,b."),
+    ),
 ]
 KubernetesVersion = Annotated[
     str,

@@ -204,7 +204,12 @@ def to_remove(survey: Survey, run: str) -> CleanPlan:
         lanes.append(lane)
         frees[node.name] = size
     stages = [
-        stage(f"clean-{lane[0].node}", _("Delete backups of {run} on {node}", run=short_id(run), node=lane[0].node), [lane]) for lane in lanes
+        stage(
+            f"clean-{lane[0].node}",
+            _("Delete backups of {run} on {node}", run=short_id(run), node=lane[0].node),
+            [lane],
+        )
+        for lane in lanes
     ]
     return CleanPlan(run, survey.fleet.cluster, tuple(p for p in stages if p is not None), frees, tuple(notes))
 

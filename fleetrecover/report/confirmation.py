@@ -69,13 +69,15 @@ def print_risks(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan) 
     print_labelled(out, _("Rollback"), [_rollback(plan)])
 
 
-def consequences(survey: Survey, diagnosis: Diagnosis, plan: Plan, *, whole: bool = True) -> list[tuple[str, list[str]]]:
+def consequences(
+    survey: Survey, diagnosis: Diagnosis, plan: Plan, *, whole: bool = True
+) -> list[tuple[str, list[str]]]:
     """Return the labelled lines of the summary. Only the `whole` one says what happens if a host fails."""
     shows_failure = whole and _has_other_hosts(survey, plan)
     return [
         (_("Data loss"), data_loss(survey, diagnosis, plan.lost_objects)),
         *((label, [text]) for label, text in (*prompt_rows(plan.lost_objects), *lock_rows(plan.leased))),
-        *([("Revision", [revision_summary(plan.revision)])] if plan.revision is not None else []),
+        *([("Revision", [revision_summary(plan.revision, whole=whole)])] if plan.revision is not None else []),
         (_("Downtime"), [downtime(survey, plan)]),
         *_salvage(survey, plan),
         (_("Changes"), [joined("; ", [_changes(plan), *_installations(survey, plan)])]),

@@ -125,7 +125,7 @@ def _at_risk(survey: Survey, diagnosis: Diagnosis, choice: Choice, window: LossW
     if not absent:
         return [window.text]
     which = _(
-        "The data of {hosts} is missing, so {survivor} may lack the last writes.",
+        "{survivor} may lack the last writes that {hosts} accepted.",
         hosts=joined(", ", absent),
         survivor=choice.survivor,
     )

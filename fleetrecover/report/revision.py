@@ -6,10 +6,10 @@ from fleetrecover.language import _
 from fleetrecover.planning.plan import RevisionAction, RevisionChange
 
 
-def revision_summary(change: RevisionChange) -> str:
-    """Return one line for the confirmation prompt."""
+def revision_summary(change: RevisionChange, *, whole: bool = True) -> str:
+    """Return one line for the confirmation prompt. Only the `whole` one has an amount that the plan has chosen."""
     match change.action:
-        case RevisionAction.RAISE if change.requested:
+        case RevisionAction.RAISE if whole or change.requested:
             return _("raised by {bump:,}, so that Kubernetes and other clients reload their data", bump=change.bump)
         case RevisionAction.RAISE:
             return _("raised, so that Kubernetes and other clients reload their data")

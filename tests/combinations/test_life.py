@@ -109,7 +109,7 @@ class Life:
     def back_to_full_size(self) -> None:
         """Follow the steps of the last screen. A host that returns with writes of its own needs a choice first."""
         screen = " ".join((self.recovered.err + self.recovered.out).split())
-        steps = re.findall(r"bring back (?:only )?([\w, ]+?) \(.*?(fleetrecover recover[^`]*)`", screen)
+        steps = re.findall(r"start (?:only )?([\w, ]+?), then run `(fleetrecover recover[^`]*)`", screen)
         assert bool(steps) is (self.row.outage == rows.MACHINES_OFF)
         for hosts, line in steps:
             self.lab.power_on(*(host for host, name in self.names.items() if name in hosts.split(", ")))

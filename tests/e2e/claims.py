@@ -166,7 +166,9 @@ def _done_as_confirmed(before: Before, after: After) -> Iterator[str]:
     earlier = after.writes[: before.writes]
     last = earlier[-1].revision if earlier else 0
     now = max((write.revision for write in after.later_writes), default=0)
-    if (raised := after.says(r"Revision: raised(?: by ([\d,]+\d))?")) and not after.says(r"revision (?:is|was) not raised"):
+    if (raised := after.says(r"Revision: raised(?: by ([\d,]+\d))?")) and not after.says(
+        r"revision (?:is|was) not raised"
+    ):
         bump = int((raised[1] or "1,000,000").replace(",", ""))  # the amount that the plan chooses is larger
         if now < max(bump, last):
             yield f'"{raised[0]}", but the revision is {now}'

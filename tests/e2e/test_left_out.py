@@ -252,7 +252,7 @@ def test_dead_hosts_come_back_with_their_old_data_in_the_printed_order(fleet, me
     assert ran.code == 10, ran.err
     assert "unreachable" not in ran.out
     written |= lab.client().fill("/since/", 5)
-    steps = re.findall(r"(?m)^\d\. bring back (?:only )?(\w+)(.*)", ran.out)
+    steps = re.findall(r"(?m)^\d\. start (?:only )?(\w+)(.*)", ran.out)
     for (host, step), code in zip(steps, (10, 0), strict=True):
         lab.power_on(host)
         added = run_first(tool, step, "--yes", lab.name)

@@ -41,7 +41,7 @@ def test_a_proven_choice_names_the_condition_of_its_proof():
 def test_an_unproven_choice_without_leases_states_no_window():
     loss = summary(*fleet(5), proof=ProofKind.BEST, missing=("n2", "n3"))["Data loss"]
     assert loss.startswith("possible (best available, not proven complete)")
-    assert "The data of n2, n3 is missing, so n1 may lack the last writes. If a missing disk" in loss
+    assert "n1 may lack the last writes that n3 accepted. If a missing disk" in loss
 
 
 def test_an_unproven_choice_with_every_wal_gives_its_reason():

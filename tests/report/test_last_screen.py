@@ -63,7 +63,7 @@ def test_one_dead_host_of_three_is_no_second_cluster():
 def test_the_steps_in_their_order_bring_every_host_back():
     world, report = without("n2", "n3")
     codes = []
-    for host, options in re.findall(r"bring back (?:only )?(\w+).*?`fleetrecover recover(.*?)`", report.next):
+    for host, options in re.findall(r"start (?:only )?(\w+), then run `fleetrecover recover(.*?)`", report.next):
         on(world, host)
         codes.append(say(world, "recover", *options.split()[1::2]).code)
     assert codes == [10, 0]
