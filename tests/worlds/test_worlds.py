@@ -79,7 +79,7 @@ def test_series_of_outages_lose_no_acknowledged_write(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("first", [0, *(first for first in (100, 200, 300))])
+@pytest.mark.parametrize("first", [0, 100, 200, 300])
 def test_a_host_that_fails_during_the_run_costs_no_write_and_founds_no_second_cluster(
     product: None, first: int
 ) -> None:
