@@ -178,9 +178,9 @@ def test_the_schedule_logs_in_and_a_wrong_password_only_delays_a_recovery(fleet,
     assert_intact(lab, keys)
 
 
-@pytest.mark.parametrize("version", ["3.4.23", "3.6.14"])
+@pytest.mark.parametrize("version", ["3.4.23", "3.5.30"])
 def test_on_a_terminal_each_command_asks_once_for_the_password(fleet, tmp_path, version):
-    """etcd 3.6 denies the request for a member's status too."""
+    """Recent versions deny the request for a member's status too."""
     lab, tool = fleet(3, version)
     keys = enable(lab)
     lab.wipe("etcd3")
