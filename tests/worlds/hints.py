@@ -26,7 +26,7 @@ _SAME = re.compile(
 )
 _MEND = re.compile(
     r"reachable|bring|switch|power|mended|fix that|\bback\b|start the container (?:engine|runtime)"
-    r"|user and key|make it|let us in|systemctl start"
+    r"|user and key|make it|let us in|systemctl start|\bstart (?:only )?n\d"
 )
 BEYOND = re.compile(
     r"snapshot|inspect|copy the data|clocks|firewall|inventory|hosts\.toml|etcdctl|fleetrecover plan|addresses|network|the load"
