@@ -372,7 +372,7 @@ def test_no_exception_is_swallowed():
 # --- the runtime interface ---
 
 RUNTIME_LAYERS = ("docker", "systemd", "runtime", "commands")
-INTERFACE = {"fleetrecover.runtime.manual", "fleetrecover.runtime._definitions", "fleetrecover.runtime._grace"}
+INTERFACE = {f"fleetrecover.runtime.{name}" for name in ("manual", "identity", "one_cluster", "_definitions", "_grace")}
 """The modules that work through the interface, or for every runtime."""
 
 

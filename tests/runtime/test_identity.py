@@ -18,7 +18,7 @@ WITHOUT_THE_MEMBER = ClusterIdentity(remote=(member(number=2),), runs=frozenset(
 
 
 def on_second_address(name, flags=""):
-    urls = "--listen-peer-urls1=https://10.9.0.1:2380,s2=https://10.9.0.2:2380 --initial-advertise-peer-urls=https://10.9.0.1:2380"
+    urls = "--listen-peer-urls=https://10.9.0.1:2380 --initial-advertise-peer-urls=https://10.9.0.1:2380"
     return etcd(name, "--network=host -v /srv/other:/data", f"{urls} {flags}")
 
 
@@ -34,7 +34,7 @@ def on_second_address(name, flags=""):
         (shop("renamed.fleetrecover-r1"), YES, YES),
         (shop("shop.fleetrecover-r2"), NO, NO),
         (shop("labelled", options="--label=fleetrecover.run=r2"), NO, NO),
-        (on_second_address("same-port", "--initial-cluster=s=https://10.9.0.1:2380"), NO, NO),
+        (on_second_address("same-port", "--initial-cluster=s1=https://10.9.0.1:2380,s2=https://10.9.0.2:2380"), NO, NO),
         (on_second_address("same-port-no-peers"), NO, UNKNOWN),
         (etcd("hidden", "--network=host", program="/entrypoint.sh"), NO, UNKNOWN),
     ],
