@@ -178,7 +178,7 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
         survey, plan = self.plan_next(survey, run)
         with recorded(survey.fleet.cluster, run, self.command, {"survivor": plan.survivor}, self.stopped) as journal:
             worker = _worker(self.means, survey, grip.token, grip.journal)
-            failed = worker.run_past_failures(plan.stages)
+            failed = worker.run_past_failures(u.distinguish_stages(plan))
             report = _judge_undo(self.means, replace(plan, away={}), worker, failed)
             journal.write("end", **self.ended(report))
         return report.outcomes

@@ -221,11 +221,16 @@ def make_undo(
 
     With `later` runs, the plan is a preview of all their undos and this one, and describes the state after the last.
     """
-    states = states or {}
-    if not later:
-        return _plan_one(survey, survey, run, states)
-    before = make_undo(survey, later[-1], later=later[:-1])
-    return _in_sequence(before, _plan_one(survey, _as_if_undone(survey, later), run, states))
+    plan = _plan_one(survey, _as_if_undone(survey, later), run, states or {})
+    for position in reversed(range(len(later))):
+        before = _plan_one(survey, _as_if_undone(survey, later[:position]), later[position], {})
+        plan = _in_sequence(before, plan)
+    return plan
+
+
+def distinguish_stages(plan: UndoPlan) -> tuple[Stage, ...]:
+    """Return the stages with the run's id in their names. Progress is numbered by name, and the next undo has the same ones."""
+    return tuple(replace(each, name=f"{each.name}-{plan.run}") for each in plan.stages)
 
 
 def _as_if_undone(survey: Survey, runs: Collection[str]) -> Survey:
@@ -253,8 +258,8 @@ def _in_sequence(before: UndoPlan, last: UndoPlan) -> UndoPlan:
         written_since = max(before.written_since, last.written_since)
     return replace(
         last,
-        later=(*before.later, before.run),
-        stages=(*before.stages, *last.stages),
+        later=(before.run, *last.later),
+        stages=(*distinguish_stages(before), *last.stages),
         finished=before.finished or last.finished,
         written_since=written_since,
         gone=tuple(dict.fromkeys((*last.gone, *before.gone))),

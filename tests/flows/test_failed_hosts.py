@@ -115,6 +115,7 @@ def test_one_undo_with_one_prompt_rolls_back_a_run_and_its_rebuild_after_a_failu
     report, [plan] = undo_with_prompts(world, wanted)
     assert (report.run, plan.run, plan.later) == (first, first, (second,))
     assert report.written_since == plan.written_since == 4
+    assert len({stage.name for stage in plan.stages}) == len(plan.stages), "progress is numbered by these names"
     assert report.nodes == plan.nodes and set(plan.nodes) == {"n1", "n2", "n3"}
     assert world.host("n1").disk.writes == original and len(world.host("n1").disk.roster().voters) == 3
 
