@@ -10,7 +10,7 @@ from fleetrecover.errors import StoppedPartWay
 from fleetrecover.facts import Survey
 from fleetrecover.language import _, joined
 from fleetrecover.planning.plan import Plan
-from fleetrecover.steps import OpenRun
+from fleetrecover.steps import OpenRun, StopNeighbours
 from fleetrecover.survivor.choice import Choice, ProofKind
 
 
@@ -53,8 +53,12 @@ def check_agreement(agreed: Plan, choice: Choice | None, fresh: Plan | None, jud
             hint=_("run the same command again to review and confirm the possible data loss, or {undo}", undo=undo),
         )
     again = fresh.stage("fence")
-    # The final WALs may only change what the run records, such as the loss window.
-    stopping = {step.node for step in again.steps if not isinstance(step, OpenRun)} if again is not None else set()
+    # The final WALs may change what the run records, and a dependent that still runs has no data. Neither is an etcd.
+    stopping = (
+        {step.node for step in again.steps if not isinstance(step, OpenRun | StopNeighbours)}
+        if again is not None
+        else set()
+    )
     if stopping:
         nodes = ", ".join(sorted(stopping))
         raise StoppedPartWay(

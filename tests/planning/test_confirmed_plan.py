@@ -10,7 +10,7 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.errors import StoppedPartWay
 from fleetrecover.planning.agreement import check_agreement
 from fleetrecover.planning.plan import Plan
-from fleetrecover.steps import OpenRun, stage
+from fleetrecover.steps import OpenRun, StopNeighbours, stage
 from fleetrecover.survivor.choice import Choice, ProofKind
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import planned
@@ -85,6 +85,15 @@ def test_an_etcd_restarted_after_the_fence_stops_the_run(fleet: FakeFleet) -> No
     fresh, judged = look(fleet)
     with pytest.raises(StoppedPartWay, match="something else restarted etcd on n2"):
         check_agreement(plan, choice, fresh, judged)
+
+
+def test_a_dependent_that_still_runs_is_not_taken_for_a_restarted_etcd(fleet: FakeFleet) -> None:
+    plan, choice = look(fleet)
+    fence(fleet, plan)
+    fresh, judged = look(fleet)
+    stop = StopNeighbours("n1", "/var/lib/etcd.fleetrecover", plan.run, ("etcd-rolling-snapshots",))
+    again = replace(fresh, stages=(replace(plan.stage("fence"), lanes=((stop,),)), *fresh.stages))
+    assert check_agreement(plan, choice, again, judged) is again
 
 
 def test_rewriting_the_run_record_is_not_taken_for_a_restarted_etcd(fleet: FakeFleet) -> None:
