@@ -3,6 +3,7 @@
     python -m benchmarks.recovery [--nodes 3 5] [--etcd 3.4.23 3.5.16] [--rtt 0 50] [--rounds 5]
                                   [--only auto runbook …] [--killed] [--data 100 1000] [--mbit 20] [--torn]
                                   [--entries 60000] [--off] [--follower] [--healthy] [--store DIRECTORY]
+                                  [--against PROGRAM]
 
 | | |
 |-|-|
@@ -11,6 +12,7 @@
 | from | with `--off`: `recover --from HOST` on a terminal, without an inventory. Each answer is typed at once |
 | remote | `auto` from a bastion behind `--mbit` and `--rtt`, while the other contenders have a direct connection |
 | writable-first | a reseed with `--writable-first` |
+| other | with `--against`: `auto` by that `fleetrecover`, such as the last release |
 | runbook | a careful bash script of the runbook (runbook.sh), one kept connection to each host |
 | ansible | a playbook of it (runbook.yml), with pipelining and kept connections; from `pip install ansible-core` |
 
@@ -155,6 +157,12 @@ def ours(*method: str) -> Callable[[Scene], None]:
     return work
 
 
+def other_version(program: str, scene: Scene) -> None:
+    """Recover with another installation of fleetrecover."""
+    arguments = scene.recover_command()[3:]
+    scene.run(program, *arguments, "--yes", scene.lab.name, "--method", "auto", PYTHONPATH="")
+
+
 def confirmed(scene: Scene) -> None:
     """Recover on a terminal, and note when the confirmation is typed."""
 
@@ -224,7 +232,7 @@ def playbook() -> str:
     return found
 
 
-CONTENDERS: Mapping[str, Callable[[Scene], None]] = {
+CONTENDERS: dict[str, Callable[[Scene], None]] = {
     "auto": ours("auto"),
     "confirmed": confirmed,
     "from": from_nothing,
@@ -511,6 +519,7 @@ def _arguments() -> argparse.Namespace:
     parser.add_argument("--torn", action="store_true", help="with --data: the survivor's database is damaged too")
     parser.add_argument("--killed", action="store_true", help="the containers are killed, and the hosts stay up")
     parser.add_argument("--only", nargs="+", choices=list(CONTENDERS), default=["auto", "runbook"])
+    parser.add_argument("--against", metavar="PROGRAM", help="another version of fleetrecover, as a further contender")
     parser.add_argument("--json", action="store_true")
     given = parser.parse_args()
     if (given.healthy or given.entries or given.off) and 0 in given.data:
@@ -521,6 +530,9 @@ def _arguments() -> argparse.Namespace:
 def main() -> None:
     """Measure, and print the tables."""
     given = _arguments()
+    if given.against:
+        CONTENDERS["other"] = partial(other_version, given.against)
+        given.only.append("other")
     flags = [QUOTA]
     if given.entries > 90_000:  # by default, etcd takes a snapshot after 100,000
         flags.append(f"--snapshot-count={2 * given.entries}")
