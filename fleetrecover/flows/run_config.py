@@ -84,18 +84,26 @@ def _defined(fleet: Fleet, reader: NodeReader, container: str | None) -> Defined
     found = rt.defined(container or wanted, reader.read)
     if found is not None:
         return found
+    name, candidates = None, _others(fleet, reader)
     if container is None:
-        listed = reader.read(rt.listing(wanted))
-        there = rt.instances(listed, reader.read)
-        kept = sorted((each.name for each in there if each.name.startswith(wanted + KEPT_INFIX)), reverse=True)
-        node = NodeFacts(reader.host, reachable=True, containers=there)
-        own = own_of(fleet, node)
-        name = next(iter(kept), own.name if own is not None and not ambiguous_instances(fleet, node) else None)
-        found = rt.defined(name, reader.read) if name is not None else None
+        there = rt.instances(reader.read(rt.listing(wanted)), reader.read)
+        name = max((each.name for each in there if each.name.startswith(wanted + KEPT_INFIX)), default=None)
+        if name is None and there:
+            # Only the other hosts show whether an etcd with another name is this cluster's.
+            node = take_survey(fleet, reader.transport, logs=False).node(reader.host.name)
+            own, is_certain = own_of(fleet, node), not ambiguous_instances(fleet, node)
+            if is_certain and own is not None:
+                name = own.name
+            elif is_certain and node.accessible:
+                candidates = ()
+    found = rt.defined(name, reader.read) if name is not None else None
     if found is None:
-        names = _others(fleet, reader)
-        hint = _("candidates: {names}", names=", ".join(sorted(names))) if names else _listing_advice(fleet, reader)
-        kind = _Bare if container is None and names == () else InputError
+        hint = (
+            _("candidates: {names}", names=", ".join(sorted(candidates)))
+            if candidates
+            else _listing_advice(fleet, reader)
+        )
+        kind = _Bare if container is None and candidates == () else InputError
         raise kind(
             _("there is no container {container} on {host}", container=container or wanted, host=reader.host.name),
             hint=hint,

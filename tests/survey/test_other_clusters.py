@@ -9,6 +9,7 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.supervisors import dependents_of
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.facts import Supervisor, SupervisorKind
+from fleetrecover.flows.run_config import read_config
 from fleetrecover.model import EtcdSettings, Fleet, Host, KubernetesSettings
 from fleetrecover.runtime.identity import ClusterIdentity
 from fleetrecover.survey import other_clusters
@@ -120,3 +121,19 @@ def test_a_starter_is_dropped_only_if_its_etcd_is_shown_to_be_apart(monkeypatch,
     facts = node(1, containers=(), starters=(starter,))
     found = other_clusters.without_other_starters(FLEET, None, facts, ClusterIdentity(remote=(member(number=2),)))
     assert found.starters == (() if is_dropped else (starter,))
+
+
+@pytest.mark.parametrize(("instance", "like"), [(SHOP, "etcd2"), (inspected("blue", "/var/lib/etcd"), "")])
+def test_run_config_prints_an_etcd_with_another_name_only_if_it_is_the_member(instance, like):
+    def host(number, listed):
+        def state(_, command):
+            return (
+                json.dumps([listed]) if listed["Name"][1:] in command.script.split() else failed(1, "No such container")
+            )
+
+        return {**sound(number), "containers": json.dumps([listed]), "container-state": state, "engine-info": "{}"}
+
+    fleet = replace(FLEET, hosts=(*FLEET.hosts, Host("etcd2", "10.0.0.2")))
+    second = inspected("etcd", "/var/lib/etcd", url="https://10.0.0.2:2380")
+    config = read_config(fleet, FakeTransport({"etcd1": host(1, instance), "etcd2": host(2, second)}), "etcd1")
+    assert (config.like, "/var/lib/shop" in config.command) == (like, False)
