@@ -303,8 +303,8 @@ def _look(fleet: Fleet, transport: Transport, logs: bool, memory: ReadCache, loo
             )
             reader.foresee([*soon, *probes_to_prefetch(fleet, reader, node, places)])
             seen = with_surroundings(fleet, reader, read_own_member(memory), peers)
-            seen = without_other_starters(fleet, reader, seen, identities[host.name])
             seen = with_causes(fleet, reader, with_prerequisites(fleet, reader, seen, own_of(fleet, node)))
+            seen = without_other_starters(fleet, reader, seen, identities[host.name])
             seen = with_symptoms(fleet, reader, seen)
         else:
             reader.foresee(probes_to_prefetch(fleet, reader, node, places))

@@ -10,13 +10,15 @@ from urllib.parse import urlsplit
 from fleetrecover.cluster.supervisors import own_units
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.rancher import has_member_data
-from fleetrecover.facts import Container, NodeFacts, Supervisor, SupervisorKind, settle
+from fleetrecover.facts import Container, NodeFacts, PodSetup, Supervisor, SupervisorKind, settle
 from fleetrecover.model import Fleet
 from fleetrecover.remote import look_at
 from fleetrecover.runtime import kind_of, named_by_unit, runtime_of, wanted_name
 from fleetrecover.runtime.identity import ANY_ADDRESS, Belongs, ClusterIdentity, belongs_to_cluster
 from fleetrecover.runtime.one_cluster import DEFAULT_NAME, identify_cluster, select_instances
 from fleetrecover.survey.reader import NodeReader
+
+_STATIC_POD = "static-pod"
 
 
 def read_identities(
@@ -52,7 +54,7 @@ def with_own_instances(node: NodeFacts, listed: Sequence[Container], cluster: Cl
 
 
 def without_other_starters(fleet: Fleet, reader: NodeReader, node: NodeFacts, cluster: ClusterIdentity) -> NodeFacts:
-    """Drop each unit and each other runtime that is shown to run only another cluster's etcd."""
+    """Drop each unit, other runtime and static pod that is shown to run only another cluster's etcd."""
     units = list(own_units(node))
     foreign: list[Supervisor] = []
     if units:
@@ -64,6 +66,9 @@ def without_other_starters(fleet: Fleet, reader: NodeReader, node: NodeFacts, cl
             running = [one for one in _read_instances(fleet, reader, starter.name) if one.running]
             if _are_foreign(running, cluster):
                 foreign.append(starter)
+    has_other_pod = node.pod_setup is PodSetup.STATIC_POD and kind_of(fleet, node.host) != _STATIC_POD
+    if has_other_pod and not node.theirs and _are_foreign(_read_instances(fleet, reader, _STATIC_POD), cluster):
+        node = replace(node, pod_setup=None)
     return replace(node, starters=tuple(each for each in node.starters if each not in foreign))
 
 

@@ -8,7 +8,7 @@ import pytest
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.supervisors import dependents_of
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.facts import Supervisor, SupervisorKind
+from fleetrecover.facts import PodSetup, Supervisor, SupervisorKind
 from fleetrecover.flows.run_config import read_config
 from fleetrecover.model import EtcdSettings, Fleet, Host, KubernetesSettings
 from fleetrecover.runtime.identity import ClusterIdentity
@@ -118,9 +118,9 @@ APART = etcd(
 @pytest.mark.parametrize("starter", [UNIT, Supervisor(SupervisorKind.ENGINE, "podman", "")], ids=["unit", "engine"])
 def test_a_starter_is_dropped_only_if_its_etcd_is_shown_to_be_apart(monkeypatch, starter, instances, is_dropped):
     monkeypatch.setattr(other_clusters, "_read_instances", lambda *_: instances)
-    facts = node(1, containers=(), starters=(starter,))
+    facts = node(1, containers=(), starters=(starter,), pod_setup=PodSetup.STATIC_POD)
     found = other_clusters.without_other_starters(FLEET, None, facts, ClusterIdentity(remote=(member(number=2),)))
-    assert found.starters == (() if is_dropped else (starter,))
+    assert (found.starters, found.pod_setup) == (((), None) if is_dropped else ((starter,), PodSetup.STATIC_POD))
 
 
 @pytest.mark.parametrize(("instance", "like"), [(SHOP, "etcd2"), (inspected("blue", "/var/lib/etcd"), "")])
