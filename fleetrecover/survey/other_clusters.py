@@ -59,16 +59,22 @@ def without_other_starters(fleet: Fleet, reader: NodeReader, node: NodeFacts, cl
     foreign: list[Supervisor] = []
     if units:
         services = _read_instances(fleet, reader, "systemd")
-        foreign += [unit for unit in units if _are_foreign([s for s in services if s.id == unit.name], cluster)]
-    for starter in node.starters:
-        is_other_runtime = starter.kind is SupervisorKind.ENGINE and starter.name != kind_of(fleet, node.host)
-        if is_other_runtime and not node.theirs:  # beside the host's own instance, nothing reports it
-            running = [one for one in _read_instances(fleet, reader, starter.name) if one.running]
-            if _are_foreign(running, cluster):
-                foreign.append(starter)
-    has_other_pod = node.pod_setup is PodSetup.STATIC_POD and kind_of(fleet, node.host) != _STATIC_POD
-    if has_other_pod and not node.theirs and _are_foreign(_read_instances(fleet, reader, _STATIC_POD), cluster):
-        node = replace(node, pod_setup=None)
+        for unit in units:
+            # The id of an instance that a run has created is UNIT+RANDOM.
+            if _are_foreign([one for one in services if one.id.partition("+")[0] == unit.name], cluster):
+                foreign.append(unit)
+    if not node.theirs:  # beside the host's own instance, no other runtime is reported
+        own_kind = kind_of(fleet, node.host)
+        has_pod = node.pod_setup is PodSetup.STATIC_POD and own_kind != _STATIC_POD
+        pods = _read_instances(fleet, reader, _STATIC_POD) if has_pod else ()
+        if _are_foreign(pods, cluster):
+            node = replace(node, pod_setup=None)
+        for starter in node.starters:
+            if starter.kind is SupervisorKind.ENGINE and starter.name != own_kind:
+                # The runtime's name is read from a control group, and a pod's can look like a container's.
+                instances = _read_instances(fleet, reader, starter.name) or pods
+                if _are_foreign([one for one in instances if one.running], cluster):
+                    foreign.append(starter)
     return replace(node, starters=tuple(each for each in node.starters if each not in foreign))
 
 

@@ -109,11 +109,12 @@ APART = etcd(
     ("instances", "is_dropped"),
     [
         ([APART], True),
+        ([replace(APART, id="shop.service+1f")], True),
         ([replace(APART, data_path="/var/lib/etcd")], False),
         ([shop("shop.service")], False),  # it has etcd's default client port, as the member does
         ([], False),
     ],
-    ids=["apart", "same data", "same port", "unreadable"],
+    ids=["apart", "made by a run", "same data", "same port", "unreadable"],
 )
 @pytest.mark.parametrize("starter", [UNIT, Supervisor(SupervisorKind.ENGINE, "podman", "")], ids=["unit", "engine"])
 def test_a_starter_is_dropped_only_if_its_etcd_is_shown_to_be_apart(monkeypatch, starter, instances, is_dropped):
