@@ -12,7 +12,6 @@ from enum import StrEnum
 from functools import cached_property
 from typing import Any
 
-from fleetrecover._compat import keep_old_names
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.config import EtcdConfig
@@ -979,6 +978,3 @@ class Survey:
     def at_hand(self, name: str) -> NodeFacts | None:
         """Return the facts of the host called `name`; None if there is none or it is not accessible."""
         return next((node for node in self.nodes if node.name == name and node.accessible), None)
-
-
-keep_old_names(__name__)

@@ -14,7 +14,6 @@ from pathlib import Path
 from typing import IO, Protocol, runtime_checkable
 
 from fleetrecover import bounds, limits
-from fleetrecover._compat import keep_old_names
 from fleetrecover.language import _
 
 WAIT_LONGER = _("if the node is only slow, raise connect_timeout under [ssh] in hosts.toml")
@@ -246,6 +245,3 @@ class ReportingTransport(Protocol):
 
     def pausing(self, nodes: Sequence[str], text: str, limit: float) -> AbstractContextManager[None]:
         """Return a context that reports a deliberate wait on these nodes, with its reason and its limit in seconds."""
-
-
-keep_old_names(__name__)

@@ -11,7 +11,7 @@ from pathlib import Path, PurePath
 
 import pytest
 
-from fleetrecover._compat import MOVED
+from fleetrecover._legacy.moved import MOVED
 
 pytestmark = pytest.mark.long
 
@@ -36,9 +36,12 @@ def name_of(path):
 
 MODULES = {name_of(path): path for path in sorted(PACKAGE.rglob("*.py"))}
 
+TABLES = {"fleetrecover._legacy", "fleetrecover._legacy.moved", "fleetrecover._legacy.renamed"}
+"""The tables of old names. They import nothing, and belong to the layer that reads them."""
+
 
 def layer_of(module):
-    return [*module.split("."), "__init__"][1]
+    return "_compat" if module in TABLES else [*module.split("."), "__init__"][1]
 
 
 def modules_of(*layers):
@@ -150,6 +153,16 @@ def test_the_test_extra_has_every_library_that_a_test_file_imports():
     }
     needed = {re.sub(r"[-_.]+", "-", each).lower() for name in imported for each in providers.get(name, ())[:1]}
     assert needed - installed - {"fleetrecover"} == set()
+
+
+def test_no_present_module_has_a_line_for_old_names():
+    users = {
+        module for module in MODULES if any(name.endswith(("._compat", "._legacy")) for name in imports_of(module))
+    }
+    assert users - set(modules_of("_legacy", "_compat")) == {"fleetrecover"}
+    assert not any(
+        imports_of(module) & set(modules_of("_legacy")) for module in set(MODULES) - set(modules_of("_legacy"))
+    )
 
 
 def test_our_own_code_uses_no_old_import_path():

@@ -102,6 +102,9 @@ def test_a_startup_message_is_printed_before_the_slow_imports() -> None:
     assert {name for name in modules if name.startswith("fleetrecover")} <= {
         "fleetrecover",
         "fleetrecover._compat",
+        "fleetrecover._legacy",
+        "fleetrecover._legacy.moved",
+        "fleetrecover._legacy.renamed",
         "fleetrecover.cli",
         "fleetrecover.cli.entry",
     }

@@ -1,4 +1,5 @@
-"""Thin wrappers for released functions and classes that were merged or changed shape.
+"""What only programs written against an earlier release need. The present code never uses it.
 
-Only `_compat.py` refers to them. They are separate from it because they import the layers above it.
+`moved.py` and `renamed.py` are the tables that `_compat.py` applies. The other modules are thin wrappers for functions and
+classes that were merged or changed shape.
 """

@@ -2,7 +2,3 @@
 
 `driver` runs stages and handles lost connections. Each class of step has a handler function, listed in `handlers`.
 """
-
-from fleetrecover._compat import keep_old_names
-
-keep_old_names(__name__)

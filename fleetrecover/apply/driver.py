@@ -21,7 +21,6 @@ from itertools import takewhile
 from typing import IO, Any, TypeVar
 
 from fleetrecover import limits, steps as s
-from fleetrecover._compat import keep_old_names
 from fleetrecover.apply._dead_hosts import require_dead
 from fleetrecover.apply._lost_hosts import LostHosts
 from fleetrecover.apply.events import Events
@@ -620,6 +619,3 @@ def finish(driver: Driver, step: s.ActionStep, rest: Sequence[Action]) -> str:
     if rest:
         driver.act_all(step, rest, passing=step.passing)
     return step.told()
-
-
-keep_old_names(__name__)

@@ -9,7 +9,6 @@ from dataclasses import replace
 from typing import Any
 
 from fleetrecover import limits, steps as s
-from fleetrecover._compat import keep_old_names
 from fleetrecover.apply._peer_port import require_peer_port
 from fleetrecover.apply.driver import Driver, member_with
 from fleetrecover.apply.instances import describe_instance, instance_state, launch
@@ -482,6 +481,3 @@ def retry_change(driver: Driver, policy: Policy, work: Callable[[], Any], done: 
             )
 
     policy.with_sleep(driver.sleep, driver.clock).run(attempt, before_retry=tell)
-
-
-keep_old_names(__name__)

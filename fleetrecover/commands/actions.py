@@ -12,7 +12,6 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from fleetrecover import limits
-from fleetrecover._compat import keep_old_names
 from fleetrecover.commands import busy, ownership, wal_dir
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.codes import (
@@ -661,6 +660,3 @@ def beat(paths: RunPaths, token: str, count: int) -> Action:
     target = quote(posixpath.join(paths.hold, "beat"))
     lines = [f'[ "$(cat {quote(paths.token)} 2>/dev/null)" = {quote(token)} ] || exit 0', f"echo {count} > {target}"]
     return Action(replace(Action.of("beat", lines, timeout=limits.BEAT).command, by_the_way=True))
-
-
-keep_old_names(__name__)

@@ -12,7 +12,6 @@ from dataclasses import dataclass, field, replace
 from typing import Generic, Self, TypeVar
 
 from fleetrecover import limits
-from fleetrecover._compat import old_arguments
 from fleetrecover.commands import busy
 from fleetrecover.commands.shell import quote
 from fleetrecover.model import Command, Result
@@ -36,7 +35,6 @@ MAY_RUN_STILL = (TIMED_OUT, BUSY)
 """Exit codes that leave an Action's result unknown. The node must be probed before anything else is done."""
 
 
-@old_arguments("probe")
 @dataclass(frozen=True)
 class Probe(Generic[T_co]):
     """A read: a command, and a pure function from its result to a value.

@@ -11,7 +11,6 @@ from dataclasses import dataclass
 from urllib.parse import urlsplit
 
 from fleetrecover import limits
-from fleetrecover._compat import keep_old_names
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.evidence import CertificateFiles
 from fleetrecover.commands.shell import printf, quote
@@ -94,6 +93,3 @@ def call(candidate: ElectionCandidate) -> Action:
     timeout = limits.CALLED * tries / TRIES
     action = Action.of("call-election", lines, timeout=timeout, shown=shown, undo=_("an election changes no data"))
     return action.outlined()
-
-
-keep_old_names(__name__)

@@ -11,7 +11,6 @@ from dataclasses import dataclass
 from ipaddress import IPv6Address
 
 from fleetrecover import limits
-from fleetrecover._compat import keep_old_names
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.probes import WalFile, files_of_member
 from fleetrecover.commands.shell import quote
@@ -269,6 +268,3 @@ def other_databases(data: str, mounts: Sequence[str]) -> Probe[tuple[WalFile, ..
         return tuple(WalFile(path, whole(size)) for size, found, path in rows if found and size.isdecimal())
 
     return Probe(Command("other-databases", script, timeout=limits.PEEK), parse)
-
-
-keep_old_names(__name__)

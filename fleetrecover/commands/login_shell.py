@@ -21,7 +21,6 @@ import re
 from dataclasses import dataclass
 
 from fleetrecover import limits
-from fleetrecover._compat import keep_old_names
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.environment import HELPER_LABEL, LOGIN, NO_ENGINE, THROUGH
 from fleetrecover.commands.shell import node_script, quote
@@ -169,6 +168,3 @@ def engine_offer(cli: str) -> Probe[RootAccess]:
         return RootAccess(image=image, nsenter=nsenter)
 
     return Probe(Command("engine-offer", script, timeout=limits.ENGINE), parse)
-
-
-keep_old_names(__name__)

@@ -16,7 +16,6 @@ from io import BytesIO
 from typing import Any
 
 from fleetrecover import bounds, limits
-from fleetrecover._compat import keep_old_names
 from fleetrecover.commands import kubernetes
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.environment import THROUGH, WHO
@@ -683,6 +682,3 @@ def _number(text: str) -> float:
     if not abs(value) <= LARGEST:  # also rejects NaN
         raise FormatError(_("{text!r} is not a number", text=text[:80]), source="a node's answer")
     return value
-
-
-keep_old_names(__name__)

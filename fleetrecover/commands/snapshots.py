@@ -10,7 +10,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from fleetrecover import bounds, limits
-from fleetrecover._compat import keep_old_names
 from fleetrecover.commands.base import Action, Probe, snapshot_action
 from fleetrecover.commands.codes import DIFFERS, NAME_TAKEN, NO_SPACE, OCCUPIED
 from fleetrecover.commands.environment import WHO
@@ -275,6 +274,3 @@ REFUSALS: Mapping[int, str] = {
     NAME_TAKEN: "another container has that name",
     NOT_ON_HOST: "its data directory is not on the host",
 }
-
-
-keep_old_names(__name__)

@@ -7,7 +7,6 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
-from fleetrecover._compat import keep_old_names
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.etcd.config import RUNNERS, EtcdCommand, Flag, binary_at, variable
 from fleetrecover.etcd.wrappers import SHELLS
@@ -89,6 +88,3 @@ def _is_start_script(argv: tuple[str, ...]) -> bool:
     if argv and argv[0].rpartition("/")[2] in RUNNERS:
         rest = [word for word in argv[1:] if not word.startswith("-")]
     return bool(rest) and _SCRIPT.fullmatch(rest[0]) is not None
-
-
-keep_old_names(__name__)

@@ -12,7 +12,6 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from fleetrecover._compat import keep_old_names
 from fleetrecover.docker.parts import (
     MOUNT_OPTIONS,
     Device,
@@ -314,6 +313,3 @@ TABLE: tuple[Option, ...] = (
     _config("labels", "label", PAIRS, "Labels"),
 )
 """Every option with a row, in the order in which a command line lists them."""
-
-
-keep_old_names(__name__)

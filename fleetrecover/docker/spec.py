@@ -15,7 +15,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from fleetrecover._compat import keep_old_names
 from fleetrecover.docker.options import TABLE, read_device, without_unknown_options
 from fleetrecover.docker.parts import (
     NO_ENDPOINT,
@@ -759,6 +758,3 @@ def host_path(spec: ContainerSpec, container_path: str) -> str | None:
         return None
     rest = clean_path(container_path)[len(point.destination.rstrip("/")) :]
     return clean_path(point.source + rest) if rest else point.source
-
-
-keep_old_names(__name__)

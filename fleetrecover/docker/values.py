@@ -10,7 +10,6 @@ import io
 import re
 from decimal import Decimal, InvalidOperation
 
-from fleetrecover._compat import keep_old_names
 from fleetrecover.errors import UsageError
 from fleetrecover.language import _
 
@@ -88,6 +87,3 @@ def show_csv(fields: list[str]) -> str:
 def parse_csv(text: str) -> list[str]:
     """The fields of one line of comma-separated values."""
     return next(csv.reader(io.StringIO(text)), [])
-
-
-keep_old_names(__name__)

@@ -19,7 +19,6 @@ from dataclasses import dataclass, replace
 from typing import Protocol
 from urllib.parse import urlsplit
 
-from fleetrecover._compat import old_arguments
 from fleetrecover.errors import Unsupported
 from fleetrecover.etcd.config_file import flags_of
 from fleetrecover.etcd.wrappers import SHELLS, script_defaults, unwrap
@@ -104,7 +103,6 @@ class EtcdCommand:
         return ("true" if values[-1] is None else values[-1]) if values else None
 
     @classmethod
-    @old_arguments("of_spec")
     def of(cls, started: Started) -> EtcdCommand:
         """Parse the command. Raises Unsupported if it is not simply etcd and its flags."""
         argv = started.argv
@@ -234,7 +232,6 @@ class EtcdConfig:
     flags: tuple[str, ...] = ()
 
     @classmethod
-    @old_arguments("of_spec")
     def of(cls, started: Started) -> EtcdConfig:
         """Parse a command that will be rewritten. Raises Unsupported for a wrapper, `--config-file` or a non-flag."""
         given = settings(started)

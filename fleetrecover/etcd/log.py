@@ -10,7 +10,6 @@ from bisect import bisect_right
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from fleetrecover._compat import old_arguments
 from fleetrecover.etcd.membership import ConfChange, Configuration, ConfState, VoterChange, hex_id
 from fleetrecover.language import _
 
@@ -118,7 +117,6 @@ class V2Left:
     written: int = field(default=0, kw_only=True)
 
 
-@old_arguments("log", clash=(18, frozenset))
 @dataclass(frozen=True)
 class Log:
     """The facts read from one member's WAL.

@@ -10,7 +10,6 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
-from fleetrecover._compat import keep_old_names
 from fleetrecover.cluster.histories import highest_revision
 from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.members import quorum
@@ -320,6 +319,3 @@ def _describe_data(choice: Choice | None) -> str:
     if choice is None or choice.proof is ProofKind.COMPLETE:
         return _("and nothing was lost")
     return _("with {survivor}'s data (best available). The original data is backed up", survivor=choice.survivor)
-
-
-keep_old_names(__name__)

@@ -32,8 +32,6 @@ from __future__ import annotations
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-from fleetrecover._compat import keep_old_names
-
 if TYPE_CHECKING:
     from fleetrecover.lab.client import Client, EtcdFailed, WriteAudit, Writer
     from fleetrecover.lab.fleet import HostStatus, Lab, LabStatus
@@ -66,6 +64,3 @@ def __getattr__(name: str) -> Any:
     if name not in _HOMES:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     return getattr(import_module(f"{__name__}.{_HOMES[name]}"), name)
-
-
-keep_old_names(__name__)

@@ -15,7 +15,6 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from fleetrecover._compat import keep_old_names
 from fleetrecover.lab.system import LabError
 from fleetrecover.language import _, formatted
 
@@ -344,6 +343,3 @@ def _range_of(prefix: str) -> dict[str, str]:
     start = prefix.encode() or b"\0"
     end = start[:-1] + bytes([start[-1] + 1]) if prefix else b"\0"
     return {"key": base64.b64encode(start).decode(), "range_end": base64.b64encode(end).decode()}
-
-
-keep_old_names(__name__)

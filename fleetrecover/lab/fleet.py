@@ -9,7 +9,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from fleetrecover._compat import keep_old_names, old_arguments
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.lab import control_plane, files, host, image, kinds, layout, packages, pki, rke, system
 from fleetrecover.lab.breakable import Breakable
@@ -23,7 +22,6 @@ from fleetrecover.lab.system import run
 from fleetrecover.language import _
 
 
-@old_arguments("host_status")
 @dataclass(frozen=True)
 class HostStatus:
     """One row of `lab status`. `answers` says whether the runtime responds, and `etcd` is the state that it reports."""
@@ -341,6 +339,3 @@ def _taken(base: Path) -> list[str]:
         with contextlib.suppress(OSError, InputError):
             taken.append(layout.loads(file.read_text()).subnet)
     return taken
-
-
-keep_old_names(__name__)

@@ -13,7 +13,6 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from fleetrecover._compat import keep_old_names
 from fleetrecover.lab import files, system
 from fleetrecover.lab.kinds import kind_of
 from fleetrecover.lab.layout import BINDS, MARK, HostSpec, LabState
@@ -448,6 +447,3 @@ def clear_directory(directory: Path) -> None:
         return
     for entry in directory.iterdir():
         _delete(entry)
-
-
-keep_old_names(__name__)

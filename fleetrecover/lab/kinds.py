@@ -13,7 +13,6 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Protocol
 
-from fleetrecover._compat import keep_old_names
 from fleetrecover.errors import InputError
 from fleetrecover.lab import files, image, rke, systemd
 from fleetrecover.lab.access import HostAccess
@@ -237,6 +236,3 @@ def fetch(state: LabState, progress: Progress) -> None:
     """Fetch the lab's etcd version for each kind of host that it has."""
     for name in dict.fromkeys(spec.runtime for spec in state.hosts):
         KINDS[name].fetch(state.etcd, progress)
-
-
-keep_old_names(__name__)

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
-from fleetrecover._compat import keep_old_names
 from fleetrecover.lab import kubespray, systemd
 from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.layout import HostSpec, LabState
@@ -80,6 +79,3 @@ class SystemdHost:
     def etcdctl(self, words: Sequence[str]) -> list[str]:
         """As Kubespray's documentation has it."""
         return ["sh", "-c", f'set -a; . {kubespray.ENVIRONMENT}; set +a; exec etcdctl "$@"', "etcdctl", *words]
-
-
-keep_old_names(__name__)

@@ -10,7 +10,6 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from fleetrecover import of_locale
-from fleetrecover._compat import keep_old_names
 from fleetrecover.language.message import N_, NN_, Translated, _, counted, formatted, joined, ngettext, padded, term
 
 if TYPE_CHECKING:
@@ -74,6 +73,3 @@ def told(text: str) -> str:
     """Translate a text into the current language. Text without a catalogue entry stays in English."""
     translator = _Current.translator
     return text if translator is None else translator.told(text)
-
-
-keep_old_names(__name__)

@@ -9,7 +9,6 @@ from typing import Any
 
 from rich.cells import cell_len
 
-from fleetrecover._compat import keep_old_names
 from fleetrecover.language import spoken, told
 
 NAMES = frozenset({"NODE", "node", "host", "name", "run", "cluster", "snapshot", "file"})
@@ -65,6 +64,3 @@ def wide_lines(text: str, width: int, first: str, then: str) -> list[str]:
             line += gap + piece
             begun = True
     return [*lines, line.rstrip() if begun else line]
-
-
-keep_old_names(__name__)

@@ -23,7 +23,6 @@ from contextlib import suppress
 from pathlib import Path
 
 from fleetrecover import bounds, limits
-from fleetrecover._compat import keep_old_names
 from fleetrecover.language import _
 from fleetrecover.remote.config.settings import AGENT, Target
 
@@ -301,6 +300,3 @@ class RelayPipe:
     def leave(self) -> None:
         """Close the reading end."""
         self._gone = True
-
-
-keep_old_names(__name__)

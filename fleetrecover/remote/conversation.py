@@ -13,7 +13,6 @@ from dataclasses import dataclass, field, replace
 from typing import IO, Protocol
 
 from fleetrecover import bounds, limits
-from fleetrecover._compat import keep_old_names
 from fleetrecover.commands.login_shell import PLAIN, LoginShell
 from fleetrecover.errors import LoginFailed, OutcomeUnknown, RemoteError, SudoFailed, SudoHangs, TooMuch, Unreachable
 from fleetrecover.language import _, joined
@@ -384,6 +383,3 @@ def sudo_failed(host: str, user: str, said: str) -> SudoFailed:
         user=user or "USER",
     )
     return SudoFailed(host, reason, hint=hint)
-
-
-keep_old_names(__name__)

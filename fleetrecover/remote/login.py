@@ -30,7 +30,6 @@ from paramiko.common import cMSG_USERAUTH_REQUEST
 from paramiko.pkey import PublicBlob, UnknownKeyType
 
 from fleetrecover import limits
-from fleetrecover._compat import keep_old_names
 from fleetrecover.language import _, formatted
 from fleetrecover.remote import failures
 from fleetrecover.remote.config.settings import Target
@@ -471,6 +470,3 @@ def _certified_key(certificate: PublicBlob) -> bytes:
     for __ in range(fields.get(kind, 2)):
         plain.add_string(message.get_binary())
     return bytes(plain.asbytes())
-
-
-keep_old_names(__name__)

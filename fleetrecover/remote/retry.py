@@ -13,7 +13,6 @@ from typing import Any, TypeVar
 import tenacity
 
 from fleetrecover import limits
-from fleetrecover._compat import old_arguments
 from fleetrecover.commands.etcdctl import NOT_IN_SYNC, PASSING
 from fleetrecover.errors import CommandFailed, OutcomeUnknown, RemoteError, SudoHangs, TooMuch, Unreachable
 from fleetrecover.language import _, formatted
@@ -23,7 +22,6 @@ T = TypeVar("T")
 Sleep = Callable[[float], None]
 
 
-@old_arguments("policy")
 @dataclass(frozen=True)
 class Policy:
     """When to try again.

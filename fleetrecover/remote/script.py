@@ -38,7 +38,6 @@ from dataclasses import dataclass
 from io import BytesIO
 
 from fleetrecover import bounds, limits
-from fleetrecover._compat import keep_old_names
 from fleetrecover.commands.base import NO_PROGRAM, NOT_RUN, TIMED_OUT
 from fleetrecover.commands.node_programs import SUBSTITUTE, WORKS, Need, programs_in
 from fleetrecover.commands.shell import node_script, quote
@@ -211,6 +210,3 @@ class Cutter:
         else:
             self.noise = piece
         self.done += 1
-
-
-keep_old_names(__name__)

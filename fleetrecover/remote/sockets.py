@@ -14,7 +14,6 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from fleetrecover import limits
-from fleetrecover._compat import keep_old_names
 from fleetrecover.language import _
 
 if TYPE_CHECKING:
@@ -158,6 +157,3 @@ def _is_number(address: str) -> bool:
             socket.inet_pton(family, address)
             return True
     return False
-
-
-keep_old_names(__name__)

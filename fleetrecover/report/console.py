@@ -9,7 +9,6 @@ from dataclasses import replace
 from rich.console import Console
 from rich.markup import escape
 
-from fleetrecover._compat import keep_old_names
 from fleetrecover.cluster.instances import called, own_container, own_name
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.supervisors import supervised_elsewhere
@@ -570,6 +569,3 @@ def _print_session(out: Console, session: Session) -> None:
     if session.error:
         prose(out, _("ended with: {error}", error=session.error), first="  ")
     out.print(_("  outcome: {outcome}", outcome=escaped(outcome_name(session.told))))
-
-
-keep_old_names(__name__)

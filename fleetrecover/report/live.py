@@ -19,7 +19,6 @@ from typing import IO, Any
 from rich.cells import cell_len, set_cell_size
 
 from fleetrecover import limits
-from fleetrecover._compat import keep_old_names
 from fleetrecover.language import _, counted, formatted, told as heard
 from fleetrecover.report.progress import place_of
 from fleetrecover.report.waits import ANSWERED, Picture, Wait, Waits, seconds_left
@@ -307,6 +306,3 @@ class LiveView:
     def _watch(self) -> None:
         while not self._end.wait(limits.REDRAW):
             self.draw()
-
-
-keep_old_names(__name__)

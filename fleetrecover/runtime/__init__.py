@@ -1,6 +1,5 @@
 """The runtimes that run etcd on a node: their interface (`base`), its implementations, and the detection of supervisors."""
 
-from fleetrecover._compat import keep_old_names
 from fleetrecover.commands.supervisors import starters
 from fleetrecover.docker.rke import RkeEtcd, rke_container
 from fleetrecover.runtime.base import LOOPBACK, Defined, InstanceState, Listed, MemberIdentity, Runtime
@@ -62,6 +61,3 @@ __all__ = [
     "with_image",
     "without_secrets",
 ]
-
-
-keep_old_names(__name__)

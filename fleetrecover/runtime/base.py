@@ -11,7 +11,6 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Protocol, TypeVar
 
-from fleetrecover._compat import keep_old_names
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.paths import RunPaths
@@ -498,6 +497,3 @@ class Runtime(Instances, Definitions, Images, Dependents, Restoring, Protocol):
     def cannot_fence(self, version: str) -> str:
         """Return why this version of the runtime cannot keep etcd from starting automatically; empty if it can."""
         ...
-
-
-keep_old_names(__name__)

@@ -7,7 +7,6 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Literal
 
-from fleetrecover._compat import keep_old_names
 from fleetrecover.commands import containers, snapshots, trial, units
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.etcdctl import Etcdctl, settings
@@ -385,6 +384,3 @@ def _mapped(probe: Probe[Any], make: Callable[[Any], Any]) -> Probe[Any]:
         return understood(probe.command.name, lambda: make(value))
 
     return Probe(probe.command, meaning)
-
-
-keep_old_names(__name__)

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from fleetrecover._compat import keep_old_names
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.shell import join, quote
 from fleetrecover.commands.supervisors import MARK
@@ -239,6 +238,3 @@ RKE_STATE_FILE = "cluster.rkestate"
 def extract_rke_state(archive: str) -> str:
     """Write RKE's state file from a zip into the current directory, with its stored mode, unless one is there."""
     return join(("unzip", "-n", archive, RKE_STATE_FILE))
-
-
-keep_old_names(__name__)

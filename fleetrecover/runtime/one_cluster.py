@@ -6,7 +6,6 @@ import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
-from fleetrecover._compat import keep_old_names
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.facts import Container, Role
 from fleetrecover.runtime.identity import (
@@ -148,6 +147,3 @@ def _are_one_cluster(instances: Sequence[Container]) -> bool:
         tied += [one for one in rest if one in peers]
         rest = [one for one in rest if one not in peers]
     return not rest
-
-
-keep_old_names(__name__)

@@ -13,7 +13,6 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any
 
-from fleetrecover._compat import keep_old_names
 from fleetrecover.commands import pods
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.etcdctl import Etcdctl
@@ -575,6 +574,3 @@ def _by_docker(spec: ContainerSpec, name: str) -> tuple[str, ...]:
     """Return the arguments of `docker run`."""
     plain = replace(spec, name=pods.DOCKER_PREFIX + name, annotations=())
     return to_argv(plain, cli="docker", env_file="/dev/stdin" if spec.env else None)[2:]
-
-
-keep_old_names(__name__)

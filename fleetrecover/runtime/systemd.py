@@ -7,7 +7,6 @@ import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 
-from fleetrecover._compat import keep_old_names
 from fleetrecover.commands import programs, services
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.etcdctl import Etcdctl, settings
@@ -391,6 +390,3 @@ class Systemd(ServiceDefinitions):
     ) -> str:
         """Return the script that takes a scheduled snapshot."""
         return schedule_script(ON_HOST, ctl, name, inside, on_host, paths, wanted)
-
-
-keep_old_names(__name__)

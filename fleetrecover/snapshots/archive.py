@@ -27,7 +27,6 @@ from enum import StrEnum
 from typing import IO
 
 from fleetrecover import bounds
-from fleetrecover._compat import keep_old_names
 from fleetrecover.errors import FormatError, InputError
 from fleetrecover.etcd import bbolt
 from fleetrecover.etcd.snapshot import has_trailer
@@ -398,6 +397,3 @@ def pack(
             target.write(chunk)
             if progress is not None:
                 progress(len(chunk))
-
-
-keep_old_names(__name__)

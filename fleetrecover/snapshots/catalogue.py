@@ -9,7 +9,6 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta, timezone
 from enum import StrEnum
 
-from fleetrecover._compat import keep_old_names
 from fleetrecover.checks.snapshots import NO_SNAPSHOT
 from fleetrecover.cluster._revisions import revisions_since
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
@@ -369,6 +368,3 @@ def _newer_database(row: SnapshotRow, best: LatestData | None) -> Finding | None
     if best is None or (best.revision or 0) <= (row.first.revision or 0):
         return None
     return _DATABASE_IS_NEWER.on(None, host=best.node, revision=best.revision, snapshot=_told(row))
-
-
-keep_old_names(__name__)

@@ -10,7 +10,6 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from fleetrecover import bounds
-from fleetrecover._compat import keep_old_names
 from fleetrecover.cluster.histories import History, best_disk, best_history
 from fleetrecover.cluster.lineage import revision_bump
 from fleetrecover.cluster.options import RecoverOptions
@@ -206,6 +205,3 @@ def _same_path(path: str, file: SnapshotCopy, directory: str) -> bool:
 def hosts_by_name(hosts: Sequence[Host]) -> dict[str, Host]:
     """Return the hosts by name."""
     return {host.name: host for host in hosts}
-
-
-keep_old_names(__name__)

@@ -13,7 +13,6 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
 
-from fleetrecover._compat import keep_old_names
 from fleetrecover.apply.distributions import provide_binaries
 from fleetrecover.apply.events import Events
 from fleetrecover.commands import snapshots as commands
@@ -311,6 +310,3 @@ def place(
 
 
 __all__ = ["SavedSnapshot", "default_name", "place", "save", "source_of", "take"]
-
-
-keep_old_names(__name__)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import posixpath
 from dataclasses import dataclass
 
-from fleetrecover._compat import keep_old_names
 from fleetrecover.apply.distributions import provide_binaries
 from fleetrecover.apply.events import Events
 from fleetrecover.cluster.instances import own_of
@@ -187,6 +186,3 @@ def problem_of(status: ScheduleStatus) -> str:
     if status.good is not None and status.clock - status.good > LATE * max(status.every, 60):
         return _("the last good snapshot is {minutes:,.0f} min old", minutes=(status.clock - status.good) / 60)
     return ""
-
-
-keep_old_names(__name__)

@@ -11,7 +11,6 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import IO
 
-from fleetrecover._compat import keep_old_names
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.base import MAY_RUN_STILL, Action
 from fleetrecover.errors import CommandFailed, FormatError, OutcomeUnknown, Refused
@@ -266,6 +265,3 @@ def _damage(path: Path) -> str:
         except FormatError as error:
             return error.reason
     return _("its writes from revision {revision} on have a gap", revision=tree.first_missing) if tree.missing else ""
-
-
-keep_old_names(__name__)

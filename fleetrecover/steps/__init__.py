@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from fleetrecover._compat import keep_old_names
 from fleetrecover.steps.base import ActionStep, Explained, OwnAffair, Stage, Step, stage, together
 from fleetrecover.steps.bump import BumpBooted, BumpSeed, IsolatedCopy, RestoreAndBump
 from fleetrecover.steps.containers import (
@@ -125,6 +124,3 @@ __all__ = [
     "together",
     "trial_identity",
 ]
-
-
-keep_old_names(__name__)

@@ -10,7 +10,6 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 from typing import ClassVar
 
-from fleetrecover._compat import keep_old_names
 from fleetrecover.commands import actions
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.paths import RunPaths
@@ -154,6 +153,3 @@ def derived_with(replacements: Sequence[str]) -> tuple[str, ...]:
 def together(step: Step, rt: Runtime) -> tuple[Action, ...]:
     """Return the action that reunites a separate WAL directory with its data, due before etcd starts or a run closes."""
     return (actions.reunite(rt.quiet, step.paths, step.data),) if step.paths.wal else ()
-
-
-keep_old_names(__name__)

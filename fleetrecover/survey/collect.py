@@ -13,7 +13,6 @@ from dataclasses import replace
 from functools import partial
 
 from fleetrecover import limits
-from fleetrecover._compat import keep_old_names
 from fleetrecover.cluster.host_names import with_local_host_names
 from fleetrecover.cluster.instances import derived_instance, own_of
 from fleetrecover.cluster.leaders import followers
@@ -390,6 +389,3 @@ def _with_future_instances(survey: Survey, transport: Transport) -> Survey:
     bare = [node for node in survey.nodes if node.accessible and not node.containers]
     instances = {node.name: future for node in bare if (future := derived_instance(survey, node)) is not None}
     return with_instances(survey, transport, instances)
-
-
-keep_old_names(__name__)
