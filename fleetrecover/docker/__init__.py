@@ -3,5 +3,5 @@
 inspect JSON ── inspect.from_inspect ─→ ContainerSpec ──→ argv.to_argv, argv.render, argv.to_json
 docker run … ── argv.from_argv ─────→      │
                                            ├─ etcd_config.EtcdConfig: what etcd makes of its flags and environment
-                                           └─ rewrite: quarantine, plain, joiner, exchange_identity
+                                           └─ rewrite: isolated, normal and joining containers, and another member's
 """

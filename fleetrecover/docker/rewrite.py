@@ -1,9 +1,9 @@
 """The changes that a recovery makes to a container, each a named function on its spec.
 
-    quarantine          the reset: `--force-new-cluster` on a copy of the data, without network or restart policy
-    plain               the normal start, `--force-new-cluster` removed from flags and variables
-    joiner              the start of a member that `member add` has announced
-    exchange_identity   another member's container, derived from this one
+- `quarantine`: the reset, `--force-new-cluster` on a copy of the data, without network or restart policy.
+- `plain`: the normal start, with `--force-new-cluster` removed from flags and variables.
+- `joiner`: the start of a member that `member add` has announced.
+- `exchange_identity`: another member's container, derived from this one.
 
 The rule that must never be broken is checked in `check_quarantine` and `assert_no_force`: the force flag is never on a
 container that has a network or a restart policy.
@@ -162,7 +162,7 @@ def quarantine(
 
 
 def _alone(spec: ContainerSpec) -> ContainerSpec:
-    """Without network, restart policy, health check, and whatever ties it to another container."""
+    """Remove the network, the restart policy, the health check and every tie to another container."""
     return replace(
         spec,
         restart="",

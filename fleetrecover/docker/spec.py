@@ -653,7 +653,7 @@ def normal_reference(reference: str) -> str:
 
 
 def pinned(reference: str, image_id: str, image: ImageConfig | None) -> tuple[str, ImageConfig | None]:
-    """The image to name in a new command: the reference where it still means the image that ran, else that one's id.
+    """Choose the image for a new command: the reference if it still names the image that ran, else that image's id.
 
     An inspected image that is not the one that ran says only that the tag has moved; nothing is taken from it.
     """

@@ -2,7 +2,7 @@
 
 bbolt never overwrites a page of the previous transaction, so the two trees share every page that the last one did not write.
 Only the others are read. An interrupted transaction may in turn have overwritten them, so a previous tree that breaks the
-structure is no witness, and one that holds later writes than the database is judged by the WAL.
+structure is ignored, and one that holds later writes than the database is checked against the WAL.
 """
 
 from __future__ import annotations

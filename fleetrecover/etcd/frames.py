@@ -157,7 +157,7 @@ def judge(name: str, data: bytes, offset: int, reason: str, is_last: bool) -> To
 
 
 def check_end(name: str, data: bytes, offset: int, is_last: bool) -> Torn | None:
-    """Look at what follows the last record: nothing, preallocated zeros, or the remains of a torn write.
+    """Check what follows the last record: nothing, preallocated zeros, or the remains of a torn write.
 
     In a segment that is not the last, etcd reads on in the next one, whose first record shows whether anything was
     lost here. Raises FormatError for damage.

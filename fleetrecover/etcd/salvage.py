@@ -333,7 +333,7 @@ def best_pair(
     That is the first one without a doubt, else the first other.
 
     `others` are the databases of other members and the snapshots; they are fetched only as far as needed. `rejected` is
-    told why each base that was tried does not fit.
+    called with the reason why each base that was tried does not fit.
     """
     unbroken, reached = unbroken_log(files), _facts(own)
     last = unbroken.log.entries.last
@@ -405,7 +405,7 @@ def _older_trees(own: Database | None) -> Iterator[Database]:
 
 
 def _paired(unbroken: UnbrokenLog, database: Database, reached: DbFacts | None, *, restored: bool = False) -> Salvaged:
-    """Raises FormatError with the reason why this base does not fit. A `restored` one is already checked."""
+    """Pair a database with the WAL, or raise FormatError with the reason. A `restored` one is already checked."""
     base, stretch, db = database.base, unbroken.log, EMPTY_DATABASE
     gaps: tuple[Gap, ...] = ()
     if restored:

@@ -1,4 +1,4 @@
-"""A member's log made from another's: the same entries under another member's id, and the dead removed at its end.
+"""Derive one member's WAL from another's: the same entries under a new member id, then the removal of dead members.
 
 What has to be changed in the bytes, and no more (found on etcd 3.3.25 to 3.7.1; the format is described in `wal.py`):
 

@@ -2,7 +2,7 @@
 
 Format (etcdutl/snapshot/v3_snapshot.go and client/v3/snapshot, v3.5.16): the size of a database is a multiple of 512,
 so a size that leaves 32 means that the last 32 bytes are the checksum. A copied `member/snap/db` has none.
-`snapshot status` does not look at the checksum, `snapshot restore` does.
+`snapshot status` does not verify the checksum, `snapshot restore` does.
 """
 
 from __future__ import annotations

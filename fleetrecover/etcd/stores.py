@@ -4,7 +4,7 @@ Up to 3.5 members come from the `.snap` and the log (the v2 store), and the data
 written and never read. What 3.5 left wrong there is noticed when 3.6 reads it (server/etcdserver/api/membership, v3.5.16):
 
 - a *ghost*: removed in the log, and still in the database. `--force-new-cluster` appends removals at indexes that the
-  database has applied already (etcd#20967; cured in 3.5.22), and a ghost counts for quorum.
+  database has applied already (etcd#20967; fixed in 3.5.22), and a ghost counts for quorum.
 - a *stale learner*: promoted in the log. Before 3.5.20 a member that is there already is never written again
   (unsafeSaveMemberToBackend; etcd#19557), so every promotion leaves one. 3.6 sets one right as it starts
   (SyncLearnerPromotionIfNeeded); on more than one it does not start.

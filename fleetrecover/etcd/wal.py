@@ -165,7 +165,7 @@ def first_index(names: Iterable[str]) -> int:
 class Needed:
     """The files to read, oldest segment first; `snap` is None when the log is read from its beginning.
 
-    `size` is the sum of their sizes in bytes. The first `skip` bytes of the first segment are not looked at.
+    `size` is the sum of their sizes in bytes. The first `skip` bytes of the first segment are not read.
     """
 
     segments: tuple[str, ...]

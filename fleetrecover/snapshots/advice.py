@@ -24,7 +24,7 @@ from fleetrecover.survey.reader import ReadCache
 NEWEST = 2
 """How many snapshots of each node are opened. Reading all of them would prolong the outage."""
 _UNSEEN = frozenset(each.code for each in (UNSUPPORTED_SETUP, HOST_LACKS_PROGRAM, NOT_MOUNTED, WAL_UNREAD))
-"""The causes for which data was not looked at. It may be intact, and newer than any snapshot."""
+"""The causes for which data was not inspected. It may be intact, and newer than any snapshot."""
 
 
 def advised(
@@ -42,7 +42,7 @@ def youngest(fleet: Fleet, transport: Transport, survey: Survey, memory: ReadCac
 
 
 def advised_by(look: Callable[[], Catalogue], survey: Survey, diagnosis: Diagnosis) -> Diagnosis:
-    """Do what `advised` does with the catalogue from `look`, which is called only if snapshots matter and may raise."""
+    """Add a finding about snapshots to the diagnosis. The catalogue is loaded only if they matter, which may fail."""
     lost = diagnosis.verdict in (Verdict.QUORUM_LOST, Verdict.UNDETERMINED)
     if not lost or diagnosis.remedy not in (Remedy.RESET, Remedy.BLOCKED):
         return diagnosis

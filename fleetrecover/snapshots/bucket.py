@@ -78,7 +78,7 @@ class BucketStore:
     def latest_of(self, survey: Survey, newest: int) -> list[SnapshotCopy]:
         """Inspect the latest objects until `newest` are the surveyed cluster's. Other clusters may share the folder.
 
-        An upload whose metadata names strangers is not downloaded.
+        An upload whose metadata names another cluster's members is not downloaded.
         """
         found: list[SnapshotCopy] = []
         own = downloaded = 0

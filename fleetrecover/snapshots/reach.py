@@ -21,7 +21,7 @@ from fleetrecover.survey.reader import NodeReader
 
 
 def wal_files(node: NodeFacts, transport: Transport) -> tuple[probes.WalFile, ...]:
-    """List the files of a member that has data: its WAL segments in order, its `.snap` files and its database."""
+    """Query a node for its member's files: its WAL segments in order, its `.snap` files and its database."""
     assert node.data is not None
     listing = probes.member_files(posixpath.join(node.data.real, "member"), node.data.wal)
     return NodeReader(node.host, transport).read(listing)

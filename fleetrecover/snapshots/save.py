@@ -165,7 +165,7 @@ def save(
         fetched = Path(LocalStore(fetch_to).put(packed, digest)) if fetch_to is not None else None
         uploaded, upload_error = upload(fleet, transport, packed, digest, content, progress, node.status)
         if uploaded:
-            events.note(_("uploaded to {url}", url=uploaded))  # said now, because the next step can fail
+            events.note(_("uploaded to {url}", url=uploaded))  # reported now, because the next step can fail
         placed = place(fleet, transport, survey, packed, digest, progress)
         path = posixpath.join(fleet.etcd.snapshots, packed.name)
     note_v2_keys(survey, transport, events, node)  # last, so that it delays no snapshot
