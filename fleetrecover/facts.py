@@ -427,6 +427,11 @@ class RunDir:
     bumped: bool = False  # the source of a reseed, with its revision raised
 
     @property
+    def manifest(self) -> RunManifest | None:
+        """The run's `run.json` on this node; None if it is missing or unreadable."""
+        return self.pin
+
+    @property
     def closed(self) -> bool:
         """Whether the run is over on the node."""
         return self.finished or self.undone
@@ -501,6 +506,11 @@ class DataDir:
     absent: AbsentDisk | None = field(default=None, kw_only=True)  # the other fields then describe what lies below it
     unused_mount: AbsentDisk | None = field(default=None, kw_only=True)  # absent too, but optional or given up
     hiding_mount: str = field(default="", kw_only=True)  # mounted over the files that the running etcd uses
+
+    @property
+    def backup_root(self) -> str:
+        """The directory that holds the run directories, with their backups."""
+        return self.keep_root
 
     @property
     def can_reflink(self) -> bool:
@@ -760,7 +770,7 @@ class NodeFacts:
     utc_offset: int = field(default=0, kw_only=True)  # of the host's time zone, in seconds
     symptoms: Symptoms | None = field(default=None, kw_only=True)  # without the stops that our runs explain
     flush_times: FlushTimes | None = field(default=None, kw_only=True)  # read only if its log shows it to be slow
-    stoppers: tuple[str, ...] = field(default=(), kw_only=True)  # read only if it keeps being stopped
+    stoppers: tuple[str, ...] = field(default=(), kw_only=True)  # read only after repeated stops
     foreign_files: tuple[str, ...] = field(default=(), kw_only=True)  # denied to its etcd, and owned by another user
     api_server: bool = False  # a kube-apiserver runs on the host, or has a manifest there
     etcd_user: str = ""  # whom etcd takes this node's etcdctl for; read only if authentication needs it
@@ -774,7 +784,7 @@ class NodeFacts:
     lacks_image: bool = field(default=False, kw_only=True)  # read only for a static pod, and for a future service
     missing_user: str = field(default="", kw_only=True)  # its service runs as this user, whom the host does not know
     lost_peer_addresses: tuple[str, ...] = field(default=(), kw_only=True)  # advertised; it lacks and cannot reach them
-    exit_code: int = field(default=0, kw_only=True)  # of its last stop; read only if it keeps being stopped
+    exit_code: int = field(default=0, kw_only=True)  # of its last stop; read only after repeated stops
     exit_error: str = field(default="", kw_only=True)  # the last error that it logged before that exit
     cgroup_drivers: tuple[tuple[str, str], ...] = field(default=(), kw_only=True)  # (file, driver), if they differ
     removed_by: str = field(default="", kw_only=True)  # the run in this workstation's journal that removed its member
@@ -783,6 +793,11 @@ class NodeFacts:
     is_secondary: bool = field(default=False, kw_only=True)  # its instance called `etcd` is another cluster's
     check: DataCheck | None = None
     pair: DataPair | None = None  # where it is set, `log` and `db` are those of the pair and not of the files in place
+
+    @property
+    def run_dirs(self) -> tuple[RunDir, ...]:
+        """The directory of each run on this node, open or closed."""
+        return self.keeps
 
     @property
     def damage(self) -> str:

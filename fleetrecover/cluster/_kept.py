@@ -1,4 +1,4 @@
-"""What an earlier version does not take back from a live object: assigned addresses, added replicas and a cordon.
+"""The live values that are preserved when an object is rolled back: assigned addresses, added replicas and a cordon.
 
 Traffic and maintenance rely on these by now, and the manifest that made the earlier version did not ask for the old ones.
 """

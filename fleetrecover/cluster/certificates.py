@@ -1,4 +1,4 @@
-"""Reads the certificate files in etcd's configuration, and checks whether etcd can start with them."""
+"""Parses the certificate files in etcd's configuration, and checks whether etcd can start with them."""
 
 from __future__ import annotations
 

@@ -212,7 +212,7 @@ def original_restart_policy(node: NodeFacts, container: Container) -> str:
     set_aside_runs = {container.run} | {
         set_aside_by(k.names.get(container.id, "")) for k in node.keeps if k.run in open_runs
     }
-    # A policy recorded while another run had set the container aside is that run's "no", not the operator's.
+    # A policy recorded while another run had renamed the container is that run's "no", not the operator's.
     records = [
         run_dir
         for run_dir in sorted(node.keeps, key=lambda k: k.run)
@@ -224,7 +224,7 @@ def original_restart_policy(node: NodeFacts, container: Container) -> str:
     )
     policy = records[taken].policies[container.id] if taken < len(records) else container.restart_policy
     if container.run and not records and policy == "no":
-        return "always"  # recreated during the run, which set it aside without recording its policy
+        return "always"  # recreated during the run, which renamed it without recording its policy
     before = records[:taken]
     while policy == "no" and before and before[-1].undone:
         policy = before.pop().policies[container.id]

@@ -31,6 +31,11 @@ class MisplacedMember:
     named: tuple[str, ...]
     wanted: tuple[str, ...]
 
+    @property
+    def member(self) -> ClusterMember:
+        """The member that is misplaced."""
+        return self.seat
+
 
 @dataclass(frozen=True)
 class PeerUrlChange:
@@ -40,6 +45,11 @@ class PeerUrlChange:
     host: str
     peer_urls: tuple[str, ...]
     detour: bool = False
+
+    @property
+    def member(self) -> ClusterMember:
+        """The member that gets the new peer URLs."""
+        return self.seat
 
 
 def misplaced(

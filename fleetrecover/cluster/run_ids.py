@@ -1,4 +1,4 @@
-"""Matches what the operator typed to a run id, and locates a run's files on a node."""
+"""Locates a run's files on a node."""
 
 from __future__ import annotations
 

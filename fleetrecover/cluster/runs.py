@@ -259,3 +259,8 @@ class ActiveRun:
     dead: tuple[str, ...]
     cluster: str = ""
     method: str = RESET
+
+    @property
+    def has_moved_data(self) -> bool:
+        """Whether the run has moved data on any node, which fixes its survivor."""
+        return self.pinned

@@ -1,4 +1,4 @@
-"""Decide when a member's symptoms show a cause that no recovery cures. A busy member that serves has none."""
+"""Decide when a member's symptoms show a cause that no recovery fixes. A busy member that serves has none."""
 
 from __future__ import annotations
 

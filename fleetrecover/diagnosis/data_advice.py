@@ -56,7 +56,7 @@ def backup_advice(survey: Survey, wanted: Collection[str] | None = None) -> str:
 
 
 def way_back(survey: Survey, run: str, found: BackupLead) -> str:
-    """The command that brings kept data back into service. `undo` restores only the original data, and only once."""
+    """Return the advice that restores the backup which is ahead. `undo` restores only the original data, once."""
     node, data = next((n, d) for n, d in backups_of(survey, run) if f"{d.part} on {n.name}" == found.where)
     if is_original(data):
         return _("`fleetrecover undo {run}` restores it", run=run)

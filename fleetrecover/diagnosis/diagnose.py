@@ -233,7 +233,7 @@ def _judge(survey: Survey, options: RecoverOptions) -> Diagnosis:
     half = interrupted_undo_finding(survey)
     if half is not None and not survey.healthy:
         return replace(blocked(half, (), None, found, run), verdict=Verdict.QUORUM_LOST)
-    # A WAL that we could not look at must not be mistaken for a lost one.
+    # A WAL that we could not read must not be mistaken for a lost one.
     unseen = _not_seen(survey, options)
     if unseen is not None:
         return blocked(unseen, (), None, found, run)

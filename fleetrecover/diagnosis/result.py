@@ -15,7 +15,7 @@ from fleetrecover.survivor.choice import Choice
 from fleetrecover.survivor.loss import LossWindow, loss_window
 
 NOT_CHECKED = "member-not-checked"
-"""The code of the finding for a member whose host responds, but does not let us look."""
+"""The code of the finding for a member whose host responds, but does not let us survey it."""
 
 
 class Verdict(StrEnum):
@@ -50,6 +50,11 @@ class Diagnosis:
     given_up: tuple[str, ...] = field(default=(), kw_only=True)  # the hosts of the sides that `--survivor` gives up
     definition: Definition | None = field(default=None, kw_only=True)  # for the survivor, if no host has an instance
     can_undelete: bool = field(default=False, kw_only=True)  # the cause is lost writes that `undelete` brings back
+
+    @property
+    def members(self) -> tuple[ClusterMember, ...]:
+        """The known members, with their hosts."""
+        return self.seats
 
     @property
     def voters(self) -> tuple[ClusterMember, ...]:

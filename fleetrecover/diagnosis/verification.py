@@ -66,6 +66,11 @@ class CheckResult:
     """The unreachable hosts, if the check has passed on all others."""
 
     @property
+    def hint(self) -> str:
+        """The advice for this result; empty if there is none."""
+        return self.cure
+
+    @property
     def status(self) -> str:
         """`ok`, `failed` or `unknown`."""
         return "unknown" if self.unknown else "ok" if self.ok else "failed"

@@ -180,7 +180,7 @@ MEMBER_UNREACHABLE = MEMBER_UNHEALTHY.variant(N_("{member} cannot be managed: {c
 MEMBER_NOT_CHECKED = FindingType(
     NOT_CHECKED, Severity.WARNING, N_("{member} was not checked: {cause}"), needs_repair=True, waits=True
 )
-"""Its host responds, but does not let us look. That says nothing about the member."""
+"""Its host responds, but does not let us survey it. That says nothing about the member."""
 
 UNSTARTED_AND_UNREACHABLE = MEMBER_UNSTARTED.variant(
     N_("{member} was added as a member but has not started, and is unreachable: {cause}"), waits=True
@@ -523,7 +523,7 @@ def refuse_living_dead(survey: Survey, wish: RecoverOptions) -> None:
     _refuse_living_outsiders(survey, wish)
     alive = dead_but_responding(survey, wish)
     if not alive or wish.survivor in resolved(survey, wish).dead:
-        return  # `check_wish` refuses a survivor that is also declared dead
+        return  # `validate_options` refuses a survivor that is also declared dead
     evidence = joined("; ", (_signs_of_life(survey, node, wish) for node in alive))
     stands_for = dict(resolved(survey, wish).spelt)
     typed = [word for node in alive for word in sorted(wish.dead) if stands_for.get(word, word) == node.name]

@@ -1,6 +1,6 @@
 """Findings from etcd's own log and metrics: slow disks, elections, repeated stops, rejected peers and wrong owners.
 
-`recover` cures none of these, so they wait for the operator.
+`recover` fixes none of these, so they wait for the operator.
 """
 
 from __future__ import annotations
