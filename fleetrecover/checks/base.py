@@ -55,7 +55,7 @@ class Observed:
     snapshots: tuple[SnapshotSeen, ...] = ()
     snapshots_problem: str = ""
     history: HistoryReach | None = None
-    flush_times: Mapping[str, FlushTimes] = field(default_factory=dict, kw_only=True)  # of the hosts that told them
+    flush_times: Mapping[str, FlushTimes] = field(default_factory=dict, kw_only=True)  # of the hosts that reported them
 
     @property
     def findings(self) -> tuple[Finding, ...]:

@@ -64,7 +64,7 @@ def failed_hosts(
 ) -> dict[str, FleetRecoverError]:
     """Return the hosts whose fault the `failures` are, each with its own error. `steps` were planned from `before`.
 
-    A step also fails on a sound host if the quorum or the source of its data is gone. So a host that has vanished is blamed
+    A step also fails on a healthy host if the quorum or the source of its data is gone. So a host that has vanished is blamed
     first, and a member that served before and still runs never is.
     """
     stopped = {step.node for step in steps if isinstance(step, Fence | StopUnit)}
@@ -143,7 +143,7 @@ def voters_of(members: Sequence[ClusterMember]) -> Voters:
 
 @dataclass(frozen=True, kw_only=True)
 class Stakes:
-    """What a recovery or a restore must keep if it continues without some hosts."""
+    """What a recovery or a restore must preserve if it continues without some hosts."""
 
     hosts: Collection[str]  # those that could serve in the end
     survivor: str | None = None  # it has the only copy of the data

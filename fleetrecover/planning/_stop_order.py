@@ -11,7 +11,7 @@ from fleetrecover.util.text import version_numbers
 
 
 def fence_target(node: NodeFacts, instance: Container, keep_as: str, *, keeps_serving: bool) -> FenceTarget:
-    """Return an instance as one to stop, and to keep under the name `keep_as`."""
+    """Return the target that stops an instance and renames it to `keep_as`."""
     grace = stop_grace(node, instance, keeps_serving=keeps_serving)
     return FenceTarget(instance.id, instance.name, keep_as, instance.state == "paused", grace=grace)
 

@@ -65,7 +65,7 @@ class ClusterAfter:
 
 @dataclass
 class Protections:
-    """Judges the wanted versions whose keys hold something else now. `snapshot` is that of `--from`."""
+    """Decides which live objects `--replace` must leave unchanged. `snapshot` is that of `--from`."""
 
     history: KeyHistory
     cluster: RunningCluster

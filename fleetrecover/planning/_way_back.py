@@ -1,4 +1,4 @@
-"""The way from a cluster that lacks some hosts back to its full size, in the words that every command uses."""
+"""The advice, shared by all commands, on how to return a cluster that lacks some hosts to its full size."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def way_back(
 ) -> str:
     """Return the steps that bring the `absent` hosts back, after the `first` steps.
 
-    `second_cluster` are the hosts that could form a quorum of their own. `installer` offers the installer's way.
+    `second_cluster` are the hosts that could form a quorum of their own. `installer` is advice on using the installer.
     """
     steps = [*first, *_bring_back(absent, recover, one_by_one=bool(second_cluster))]
     keep_disks = ngettext(

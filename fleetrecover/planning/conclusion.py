@@ -44,6 +44,11 @@ class Conclusion:
     next: str
 
     @property
+    def verification(self) -> Verification:
+        """The result of verifying all hosts."""
+        return self.judgement
+
+    @property
     def verdict(self) -> Verdict:
         """The verdict."""
         return self.diagnosis.verdict

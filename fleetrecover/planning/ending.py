@@ -1,4 +1,4 @@
-"""The last words of every command that changes etcd: how many members take writes, and what to do next.
+"""The closing message of every command that changes etcd: how many members take writes, and what to do next.
 
 They are made from the last survey and from each failure's own advice, never from what the plan meant to achieve. The
 same command is named again only if it can now get further, or after the step that lets it.
@@ -80,7 +80,7 @@ def ending(error: FleetRecoverError, last: LastLook, run: str) -> tuple[str, str
 
 
 def _availability(survey: Survey) -> str:
-    """Count the members that take writes. One that commits nothing, or has an alarm, still passes for healthy."""
+    """Describe how many members take writes. One that commits nothing, or has an alarm, still passes for healthy."""
     alarms = alarms_of(survey.healthy)
     if alarms:
         return _("No member takes writes, because of the alarm {alarms}.", alarms=", ".join(sorted(alarms)))
@@ -101,7 +101,7 @@ def _availability(survey: Survey) -> str:
 
 
 def _steps_after(error: FleetRecoverError, last: LastLook, run: str) -> list[str]:
-    """Return at least one thing to do."""
+    """Return the advice after a failed run, as at least one step for the operator."""
     # A step can fail because of another host than its own, such as the source of a copy.
     failures = [(each.host if isinstance(each, RemoteError) else name, each) for name, each in error.failures.items()]
     away = {node.name: node for node in last.survey.nodes if not node.accessible}

@@ -1,4 +1,4 @@
-"""Add hosts as members: prepare, add, start, promote, and hand over to their own instances."""
+"""Add hosts as members: prepare, add, start, promote, and switch to their own instances."""
 
 from __future__ import annotations
 

@@ -53,7 +53,7 @@ def note_second_cluster(ctx: PlanContext, *, rebuilds: bool) -> tuple[str, ...]:
 
 
 def second_cluster_note(names: Sequence[str]) -> str:
-    """Return that warning as a plan has it."""
+    """Return the warning about a second cluster as a note for the plan."""
     return _("{warning}. Bring them back only as the last screen says", warning=second_cluster_warning(names))
 
 

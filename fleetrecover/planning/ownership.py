@@ -11,7 +11,7 @@ SUBORDINATE = 100_000
 
 
 def data_owner(definition: Definition | None, node: NodeFacts, others: Iterable[NodeFacts]) -> str:
-    """Return the owner of a node's new data: uid:gid, or a login name of that host. Empty if nothing points to another than root.
+    """Return the owner of a node's new data: uid:gid, or a login name of that host. Empty if the owner is root or unknown.
 
     The definition's user decides. Without one, the data directories do: the node's own, then those of `others`. A directory
     of root's says nothing, because container runtimes and mkfs create theirs for root.

@@ -273,7 +273,7 @@ def _needs_patch(job: RestoreJob, targets: Sequence[NodeFacts]) -> bool:
 
 
 def add_notes(ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts], bump: int, members: set[str]) -> None:
-    """Add what the operator should know before confirming."""
+    """Add the notes that the operator should read before confirming the restore."""
     note_unused_amount(ctx, bump)
     if bump:
         ctx.notes.append(_("the revision is raised by {bump:,}, so that clients reload their data", bump=bump))

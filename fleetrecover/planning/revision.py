@@ -77,7 +77,7 @@ def choose_bump(ctx: PlanContext, revision: int) -> int:
 
 
 def note_unused_amount(ctx: PlanContext, bump: int) -> None:
-    """Add a note if `bump`, the plan's, is not the amount of --bump-revision."""
+    """Add a note if `bump`, the plan's, differs from the amount of --bump-revision."""
     if ctx.options.bump not in (0, bump):
         ctx.notes.append(_("--bump-revision has no effect: it applies only to a new run that rebuilds the cluster"))
 

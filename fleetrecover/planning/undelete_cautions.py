@@ -72,7 +72,7 @@ def replacement_cautions(keys: Iterable[bytes], encrypted: Sequence[bytes]) -> I
 
 
 def _final_value(history: KeyHistory, write: KeyWrite) -> bytes:
-    """Return the value that an object had when it went."""
+    """Return the value that an object had just before its deletion, or its latest value."""
     end = history.next_deletion(write)
     return history.value_at(write.key, end.revision - 1 if end else None)
 

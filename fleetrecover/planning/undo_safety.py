@@ -168,7 +168,7 @@ def refuse_repair(survey: Survey, run: str, kind: str) -> None:
 
 
 def restored_change(survey: Survey, kept: Mapping[str, RunDir], states: Mapping[str, RestoreState]) -> UndoChange:
-    """Return the revisions that undoing a restore would lose and regain."""
+    """Return how many revisions undoing a restore would lose and regain."""
     run = next(iter(kept.values())).run if kept else ""
     gains = ahead_of_serving(survey, run, originals_only=True).revisions if survey.healthy else 0
     return UndoChange(_restored_since(survey, kept, states), None, gains)

@@ -66,7 +66,7 @@ class RecoveryReport:
     losses: Losses | None = None
     revision: RevisionChange | None = None
     loss_window: LossWindow | None = None
-    cause_remains: bool = field(default=False, kw_only=True)  # `next` names one that no recovery cures
+    cause_remains: bool = field(default=False, kw_only=True)  # `next` names a cause that no recovery fixes
     dead: tuple[str, ...] = field(default=(), kw_only=True)  # the hosts that were declared dead
     outside: tuple[str, ...] = field(default=(), kw_only=True)  # the voters that have no host in the inventory
     unreachable: tuple[str, ...] = field(default=(), kw_only=True)  # the other hosts in `left_out` that did not respond
@@ -75,6 +75,11 @@ class RecoveryReport:
     unhealthy: tuple[str, ...] = field(default=(), kw_only=True)  # hosts not seen healthy at the end, voters or not
     after_undelete: str = field(default="", kw_only=True)  # what is left of `next` once its `undelete` has run
     cleaning: str = field(default=CLEAN_FINISHED, kw_only=True)  # how to delete the backups; empty if not yet possible
+
+    @property
+    def verification(self) -> Verification | None:
+        """The result of the final verification; None if there was none."""
+        return self.judgement
 
     @property
     def keeps(self) -> bool:

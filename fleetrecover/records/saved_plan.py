@@ -23,7 +23,7 @@ class SavedPlan:
     """A plan saved by `plan -o`: its run id, its fingerprint, and its method, which is empty if it has none.
 
     `writable_first`: a quorum starts before the other hosts have the data. `first_format`: the file has no digest, and
-    its fingerprint is `basis.first_fingerprint`.
+    its fingerprint is computed by `first_fingerprint`.
     """
 
     run: str

@@ -1,4 +1,4 @@
-"""Says when the writes were made that a recovery may lose.
+"""Estimate the time window of the writes that a recovery may lose.
 
 The window must contain every lost write, so its start can only be too early and its end only too late. File times move when
 etcd restarts or votes, and cannot give the start. It comes from the Kubernetes Leases in the survivor's WAL, or is unknown.

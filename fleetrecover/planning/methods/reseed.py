@@ -292,7 +292,7 @@ def _derived_definition(ctx: PlanContext, node: NodeFacts) -> tuple[Definition, 
 
 
 def _back_up(ctx: PlanContext, node: NodeFacts) -> list[Step]:
-    """Move the node's current data to the run directory."""
+    """Return the step that moves the node's current data to the run directory, if it has data."""
     if not node.has_member:
         return []
     run_dir = ctx.run_dir(node)

@@ -70,7 +70,7 @@ def choose_method(ctx: PlanContext, *, survivor_is_fixed: bool) -> Method:
 
 
 def _traffic(estimates: TimeEstimates, *, bumps: bool) -> str:
-    """Say how much data a reseed relays through the workstation."""
+    """Describe how much data a reseed relays through the workstation."""
     if bumps:
         estimates = replace(estimates, log=0)  # the bumped source needs none of the old WAL
     megabytes = (BASE_TRAFFIC + estimates.relayed) / 1e6
