@@ -54,7 +54,7 @@ Quiet = Callable[[str, str], list[str]]
 
 
 def open_run(paths: RunPaths, pin: Mapping[str, object]) -> Action:
-    """Create the run's directory and write `run.json`, which pins the survivor."""
+    """Create the run's directory and write its manifest, `run.json`, which records the chosen survivor."""
     content = json.dumps(pin, sort_keys=True, indent=1).encode() + b"\n"
     return Action.of(
         "open-run",

@@ -158,7 +158,7 @@ def container_logs(cli: str, name: str, lines: int = 15) -> Probe[str]:
 
 
 def etcd_process(container_id: str) -> Probe[EtcdProcess | None]:
-    """Read how a container's etcd was started; None if it does not run, or the login user may not look."""
+    """Read how a container's etcd was started; None if it does not run, or the login user may not read that."""
     script = f"""for p in $(pgrep -x etcd 2>/dev/null); do
   grep -qsF {quote(container_id)} "/proc/$p/cgroup" || continue
   readlink "/proc/$p/cwd" || continue

@@ -215,7 +215,7 @@ class Etcdctl:
     def question(
         self, name: str, words: Sequence[str], *, timeout: float = limits.ETCDCTL, json: bool = True
     ) -> Command:
-        """Return a command that only asks; the node ends it some seconds after etcdctl's own limit."""
+        """Return a read-only command. The node kills it a few seconds after etcdctl's own timeout."""
         shown = self.line(words, timeout=timeout, json=json) + "\n"
         # The faster way of asking passes variables on a command line, where a password must not be.
         script = (
@@ -226,18 +226,18 @@ class Etcdctl:
         return Command(name, script.rstrip("\n") + "\n", timeout=timeout + self._grace, shown=shown)
 
     def change(self, name: str, words: Sequence[str], *, json: bool = True) -> Command:
-        """Return a command that changes the membership, tried again while it is refused for a reason that passes."""
+        """Return a command that changes the membership, and is retried while etcd refuses it with a transient error."""
         script = self.line(words, timeout=limits.MEMBER_CHANGE, json=json) + "\n"
         change = Command(name, script, timeout=limits.MEMBER_CHANGE + self._grace)
         return insisting(change, passing=REFUSED)
 
     def status(self, timeout: float = limits.STATUS, *, insist: bool = False) -> Probe[answers.EndpointStatus]:
-        """What the member says of itself; answers at once and without quorum. With `insist` only with a leader.
+        """Read the member's `endpoint status`, which needs no quorum. With `insist`, retry until it names a leader.
 
-        Not one that has started without quorum: it listens, but takes no client until it is published. It gets
-        `timeout` seconds, unless the kernel says after LET_IN that whoever has called still waits to be let in; with `insist`
-        that is just what is waited for. Only with a leader is the exit code 0, so that what needs one can be asked after it in
-        one go.
+        A member that has started without quorum listens, but accepts no client until it is published. It gets
+        `timeout` seconds, unless the kernel shows after LET_IN seconds that no connection was accepted. With `insist`,
+        the probe waits in that case too. The exit code is 0 only with a leader, so that queries which need one can
+        follow in the same batch.
         """
         asked = self._status_question(timeout)
         first = f"said=$({asked.script.strip()}) || exit 1\n"

@@ -29,12 +29,12 @@ class RunPaths:
     The names tell how far the run is, so nothing else has to remember it:
 
     original/   the data as it was, moved here whole; never written to
-    partial/    a copy that is being made and whose commit is being raised
-    work/       a copy that equals the original but for the raised commit
+    partial/    a copy that is being made, and whose commit index is being advanced
+    work/       a copy that equals the original but for the advanced commit index
     booted/     the copy while the reset runs on it; dirty until it is called reset/
-    reset/      the copy after a reset that has answered; `proof.json` is what it answered
+    reset/      the copy after a verified reset; `proof.json` has the state that it reported
     bumped/     the source of a reseed after a revision bump; removed when the run is closed
-    discarded-N/  data of a join that did not come to its end
+    discarded-N/  data of an unfinished join
     withdrawn/  what the run had put in place, moved here by `undo`
 
     `wal` is the WAL's directory, links resolved, where etcd has one of its own: its data then is two directories, perhaps on
@@ -53,6 +53,11 @@ class RunPaths:
         if data is None:
             return cls(DEFAULT_DATA + ".fleetrecover", run)
         return cls(data.keep_root, run, data.wal)
+
+    @property
+    def backup_root(self) -> str:
+        """The directory that holds every run's directory on the node."""
+        return self.keep_root
 
     @property
     def wal_keep_root(self) -> str:
@@ -78,7 +83,7 @@ class RunPaths:
 
     @property
     def pin(self) -> str:
-        """`run.json`, which pins the survivor."""
+        """The run's manifest, `run.json`, which records the chosen survivor."""
         return self.at("run.json")
 
     @property

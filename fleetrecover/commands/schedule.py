@@ -162,7 +162,7 @@ def systemd_units(paths: SchedulePaths, tick: int) -> Mapping[str, str]:
 def install_schedule(
     paths: SchedulePaths, script: str, means: str, tick: int, members: bytes = b"", login: bool = False
 ) -> Action:
-    """Put the script on the node and have it run: every minute it looks whether it is due, which survives any reboot."""
+    """Install the script, and have the scheduler `means` run it at least once a minute. It saves only when a snapshot is due."""
     lines = [
         f"mkdir -p {quote(paths.home)} {quote(paths.snapshots)}",
         f"chmod 700 {quote(paths.home)}",
@@ -170,7 +170,7 @@ def install_schedule(
         *([write_file(paths.members, members, 0o600)] if members else []),
         f"rm -f {quote(paths.login)}",
         *([f"""(umask 077; printf '%s' "${LOGIN}" > {quote(paths.login)})"""] if login else []),
-        # whoever gives it again has seen what there is
+        # Scheduling again accepts the cluster's current revision, so forget the highest one that was saved.
         f"[ ! -f {quote(paths.state)} ] || sed -i '/^most=/d;/^unbumped=/d' {quote(paths.state)}",
         *_remove_means(paths),
     ]
@@ -208,7 +208,7 @@ def _remove_means(paths: SchedulePaths) -> list[str]:
 
 
 def remove_schedule(paths: SchedulePaths) -> Action:
-    """Take the schedule away. The snapshots stay."""
+    """Remove the schedule. The snapshots stay."""
     lines = [*_remove_means(paths), f"rm -f {quote(paths.script)} {quote(paths.members)} {quote(paths.login)}"]
     return snapshot_action(
         "remove-schedule", lines, undo="snapshot schedule", shown=f"remove {paths.script} and what runs it"

@@ -183,7 +183,7 @@ def save_in_data_dir(ctl: Etcdctl, inside: str, on_host: str, work: str, *, need
 
 
 def save_by_copy(cli: str, ctl: Etcdctl, inside: str, work: str, *, need: int) -> Action:
-    """The same for a container whose data directory is not on the host: the file comes out with `CLI cp`."""
+    """Save a snapshot in a container whose data directory is not on the host, and copy it to `work` with `CLI cp`."""
     copy = f"{quote(cli)} cp {quote(f'{ctl.container}:{inside}')}"
     return _save(_save_line(ctl, inside, need), "", work, need=need, source=copy)
 

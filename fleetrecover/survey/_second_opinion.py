@@ -28,14 +28,14 @@ from fleetrecover.util._background import in_background
 _SSH_PORT = 22
 _CLIENT_PORT = 2379
 _UNGREETED = (NO_GREETING, Unreachable.kind, None)
-"""The kinds of problem of a host that has not greeted us. One that is still waited for has none."""
+"""The kinds of problem of a host that has sent no SSH banner. One that is still waited for has none."""
 
 
 # --- whom to ask about ---
 
 
 def unseen_members(survey: Survey, *, only_doubtful: bool) -> list[Sighting]:
-    """Return the hosts that have not greeted us, or not yet, and the voters that are on no host.
+    """Return the hosts that have sent no SSH banner, or none yet, and the voters that are on no host.
 
     With `only_doubtful`, return only the hosts for which something accepted the connection.
     """
@@ -49,7 +49,7 @@ def _kind(node: NodeFacts) -> str | None:
 
 
 def of_hosts(survey: Survey, names: Sequence[str]) -> Iterator[Sighting]:
-    """Yield where to look for these hosts. An address that would lead a node to another machine is left out."""
+    """Yield the address and ports to probe for each host. An address that would lead a node to another machine is left out."""
     members = {host: member for member, host in _voters(survey)}
     for host in map(survey.fleet.host, names):
         others = {address for node in survey.nodes if node.name != host.name for address in addresses_of(node)}
@@ -63,7 +63,7 @@ def of_hosts(survey: Survey, names: Sequence[str]) -> Iterator[Sighting]:
 
 
 def _outsiders(survey: Survey) -> Iterator[Sighting]:
-    """Yield where to look for the voters that have no host. A host that has a voter's address speaks for itself."""
+    """Yield the address and ports to probe for each voter whose address no host of the inventory has."""
     listed = {address for node in survey.nodes for address in addresses_of(node)}
     places = dict.fromkeys(_of_member(member) for member, host in _voters(survey) if host is None)
     return (each for each in places if each.address not in listed and not _is_loopback(each.address))
@@ -86,7 +86,7 @@ def _voters(survey: Survey) -> Iterator[tuple[Member, str | None]]:
 
 
 def of_members(members: Sequence[Member]) -> list[Sighting]:
-    """Return where to look for these members."""
+    """Return the address and ports to probe for each member."""
     places = [_of_member(member) for member in members if member.peer_urls]
     return [each for each in places if each.address and not _is_loopback(each.address)]
 
@@ -226,8 +226,8 @@ def ask_again(survey: Survey, transport: Transport, earlier: Sequence[Sighting])
 
 
 def with_second_opinion(survey: Survey, sightings: Sequence[Sighting]) -> Survey:
-    """Return the survey in which each host that has not greeted us is either unreachable, or alive and not ready."""
-    # A host that was late was asked about too, and may have greeted us since.
+    """Return the survey in which each host without an SSH banner is either unreachable, or alive and not ready."""
+    # A host that was late was asked about too, and may have sent its banner since.
     unseen = {node.name for node in survey.nodes if not node.reachable and _kind(node) in _UNGREETED}
     survey = replace(survey, sightings=tuple(each for each in sightings if not each.host or each.host in unseen))
     return replace(survey, nodes=tuple(_judged(survey, node) for node in survey.nodes))

@@ -177,7 +177,7 @@ def read_member(
             return replace(read, data=listing.without_mount)
         if runs_without_mount(read, own):
             return replace(read, data=replace(listing.data, absent=replace(listing.data.absent, bypassed=True)))
-    # Other files below an absent mount are no evidence, unless it serves from them or a run has put its data aside.
+    # Other files below an absent mount are no evidence, unless it serves from them or a run has backed up its data.
     if listing.data.absent is not None and not seen.healthy and evidence_backup(seen) is None:
         absent = Problem(UNMOUNTED, _("the disk of {path} is not there", path=listing.data.absent.path))
         return replace(seen, log_problem=absent, db_problem=absent)
