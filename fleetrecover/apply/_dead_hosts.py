@@ -1,4 +1,4 @@
-"""Look at the dead members once more before a rebuilt cluster starts. They could be serving their own data by now."""
+"""Probe the dead members once more before a rebuilt cluster starts. They could be serving their own data by now."""
 
 from __future__ import annotations
 

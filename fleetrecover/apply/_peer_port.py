@@ -31,7 +31,7 @@ def require_peer_port(driver: Driver, step: s.AddMember) -> None:
     listener.start()
 
     def answers(name: str) -> list[str]:
-        """Return what the member got until it was connected, or the listener ended."""
+        """Probe the port from that member until it connects or the listener exits. Return each result."""
         found: list[str] = []
         while listener.is_alive() and "open" not in found:
             tried = driver.try_read(name, ports([(step.node, address, port)]))
@@ -77,7 +77,7 @@ def _note_untested(driver: Driver, step: s.AddMember, port: int, reason: str) ->
 
 
 def _is_blocked(answers: Sequence[str]) -> bool:
-    """The first attempt may have come before the listener, and the last after it."""
+    """Return whether three or more probes all failed. The first and the last may have missed the listener."""
     return len(answers) > 2 and set(answers) <= {"refused", "silent"}
 
 

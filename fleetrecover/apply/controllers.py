@@ -34,7 +34,7 @@ _API_SERVERS = b"/registry/masterleases/"
 class Controllers:
     """A cluster's controller managers: the `hosts` on which to pause them, or else the `obstacle`. Neither if none runs.
 
-    `left_paused` are the hosts on which an earlier run did not end its pause. `steps` say how to pause them by hand.
+    `left_paused` are the hosts on which an earlier run did not end its pause. `steps` say how to pause them manually.
     """
 
     hosts: tuple[str, ...] = ()

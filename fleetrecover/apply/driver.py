@@ -90,7 +90,7 @@ class Driver:
     undoable: bool = field(default=True, init=False)  # whether an error may offer `undo`
     is_expendable: Callable[[str], bool] | None = field(default=None, init=False)  # as in `LostHosts`
     lost: frozenset[str] = field(default=frozenset(), init=False)  # the hosts that did not respond when last queried
-    dead: tuple[str, ...] = field(default=(), init=False)  # the hosts and members to look at before the first start
+    dead: tuple[str, ...] = field(default=(), init=False)  # the hosts and members to probe before the first start
     _dead_look: tuple[float, Callable[[], None]] | None = field(default=None, init=False)  # its start, and its result
 
     # --- stages and steps ---
@@ -208,7 +208,7 @@ class Driver:
     # --- services for handlers ---
 
     def look_at_dead(self) -> None:
-        """Begin the last look at the dead members, beside the work that directly precedes the first start."""
+        """Start the last probe of the dead members in the background, shortly before the first member is started."""
         if self.dead:
             self._dead_look = self.clock(), in_background(partial(require_dead, self.survey, self.transport, self.dead))
 
@@ -245,7 +245,7 @@ class Driver:
         return replace(policy, retry_on=retry_on)
 
     def lost_hosts(self) -> LostHosts:
-        """Return what decides how long this run waits for a host that it has lost."""
+        """Return a new `LostHosts`, which decides how long this run waits for a host that it has lost."""
         patience = RECONNECT_POLICY.tries.total * self.survey.fleet.ssh.stretch
         return LostHosts(patience, self.clock, self.events.note, self._takes_writes, self.is_expendable)
 

@@ -161,7 +161,7 @@ class KeyWriter:
 
 
 def holds_soon(condition: Callable[[], bool], sleep: Callable[[float], None]) -> bool:
-    """Return whether a condition holds within the time that the controllers get."""
+    """Poll a condition for up to `limits.CONTROLLERS` seconds, and return whether it became true."""
     deadline = time.monotonic() + limits.CONTROLLERS
     while not condition():
         if time.monotonic() >= deadline:

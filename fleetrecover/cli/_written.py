@@ -34,9 +34,9 @@ class WrittenInventory:
 
 @contextmanager
 def inventory_from(source: ClusterSource) -> Iterator[WrittenInventory | None]:
-    """Make the inventory for `recover --from` that of the block: one that lists the host, or else a new one.
+    """Provide the inventory for `recover --from`: an existing one that lists the host, or else a new one.
 
-    The block goes on over the connections that were opened for it. Yields the inventory if it was written from a host.
+    The block reuses the connections that were opened for it. Yields the inventory if it was written from a host.
     Raises InputError rather than overwrite a file, or ignore an option.
     """
     from fleetrecover.inventory.loader import DEFAULT, ENVIRONMENT, places

@@ -1,4 +1,4 @@
-"""`recover` on a terminal: where it would print one command that overwrites no client's write, it goes on to that command.
+"""`recover` on a terminal: if its only suggested command overwrites no client's write, it runs that command.
 
 The command runs over the open connections, and shows and confirms its own plan.
 """

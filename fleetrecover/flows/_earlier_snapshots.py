@@ -1,4 +1,4 @@
-"""Look in the snapshots from before a history for what that history lacks, and advise `undelete --from`.
+"""Search the snapshots from before a history for the objects that it lacks, and advise `undelete --from`.
 
 Opening a snapshot ends the open history, so each search comes last.
 """

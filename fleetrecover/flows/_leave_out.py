@@ -64,7 +64,7 @@ class LeftOut:
     guard: str = ""  # why the run did not continue without other hosts, as a sentence
     _setting_aside: list[Stage] = field(default_factory=list)
     _closing: list[Stage] = field(default_factory=list)
-    _unfinished: dict[str, FleetRecoverError] = field(default_factory=dict)  # the hosts that could not be set aside
+    _unfinished: dict[str, FleetRecoverError] = field(default_factory=dict)  # their stop or backup has failed
 
     def survey(self) -> Survey:
         """Survey all hosts, including those that are left out, and find out which members commit."""
@@ -74,7 +74,7 @@ class LeftOut:
         return with_inaccessible(with_commits(take_survey(self.env.fleet, transport), transport), transport)
 
     def decline(self, failed: Collection[str], reason: str) -> None:
-        """Note for the ending why the run may not continue without these hosts."""
+        """Record, for the final error message, why the run may not continue without these hosts."""
         self.guard = not_continued(failed, reason) if failed else ""
 
     def transport(self, more: Failures | None = None) -> Transport:
@@ -128,7 +128,7 @@ class LeftOut:
         )
 
     def set_aside(self, survey: Survey) -> Transport:
-        """Stop etcd and back up its data on the hosts that are members no more. Return the transport for the final check.
+        """Stop etcd and back up its data on the hosts that are no longer members. Return the transport for the final check.
 
         A failure there is only reported, and that host is not checked.
         """

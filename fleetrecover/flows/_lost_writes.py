@@ -1,4 +1,4 @@
-"""Read the writes that a recovery went on without from a member that missed it, in place or in its backup. Read only.
+"""Read the writes that a recovery lost, from the data or the backup of a member that missed it. Read only.
 
 The database is copied to this machine and its WAL replayed to the end, because a power cut leaves the last writes only there.
 """
@@ -181,7 +181,7 @@ def _still_wanted(reader: HistoryReader, lost: LostWrites, shared: int) -> LostW
 
 
 def _listed(survey: Survey, transport: Transport, source: _Source) -> LostWrites:
-    """Never raises for a failure to read: the list is advice, and must not hide the refusal or the result that it explains."""
+    """Return the source's lost writes. A read error is returned in `problem`, so that it hides no refusal or result."""
     try:
         with history_reader(survey, transport, cast("Events", _NoNotes()), silent) as reader:
             return _read(reader, source)[1]

@@ -56,7 +56,7 @@ class Replanner:
             own = {name: error for name, error in own.items() if not seen.node(name).up}
         failed = failed_hosts(current.survey, current.plan.steps, seen, own)
 
-        # A new plan cures some failures. A stopped member shows only at its start that it lacks entries.
+        # A new plan fixes some failures. A stopped member shows only at its start that it lacks entries.
         suspects = failed or own
         forgetful = forgetful_hosts(seen, suspects)
         is_curable = all(name in forgetful or has_passed(seen, name, error) for name, error in suspects.items())

@@ -219,7 +219,7 @@ def _compare(
     *,
     only_lost: bool = False,
 ) -> Losses:
-    """Never raises for a failure to read: the list is advice, and must not block a recovery."""
+    """Compare the keys of the sources and the target. A read error is returned in `problem`, and blocks no recovery."""
     source, label = ", ".join(each.label for each in sources), target.label
     notes: tuple[str, ...] = ()
     if len(sources) > 1:

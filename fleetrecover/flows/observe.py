@@ -113,7 +113,7 @@ def look(
 
 @contextmanager
 def offering_next_command(survey: Survey, options: RecoverOptions, diagnosis: Diagnosis) -> Iterator[None]:
-    """Give a refusal the command that `recover` may go on to on a terminal. `options` are those of `survey_for`."""
+    """Give a refusal the command that `recover` may run next on a terminal. `options` are those of `survey_for`."""
     try:
         yield
     except (Degraded, Refused, Undetermined) as refusal:

@@ -405,7 +405,7 @@ class RestorePlanner:
         return self.attached
 
     def _read_attachments(self, survey: Survey) -> Attachments:
-        """The copy that a resumed restore takes from a node has no attachments, so the original is fetched for them."""
+        """Read the attachments. The copy that a resumed restore takes from a node has none, so the original is fetched."""
         if self.file is not None and self.file.attachments is not None:
             return attachments_of(survey, self.means.transport, self.file)
         if named_member(survey, self.wanted.snapshot) is not None:

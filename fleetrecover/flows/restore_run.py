@@ -94,6 +94,11 @@ class RestoreReport:
     cleaning: str = field(default=CLEAN_FINISHED, kw_only=True)  # as in `RecoveryReport`
 
     @property
+    def etcd_verification(self) -> Verification:
+        """The checks of etcd alone, without those of the API servers."""
+        return self.judgement
+
+    @property
     def verification(self) -> Verification:
         """The checks of etcd and of the API servers. Only etcd's decide whether the run is finished."""
         return replace(self.judgement, checks=(*self.judgement.checks, *self.kubernetes.checks))
@@ -300,7 +305,7 @@ class RestoreRun:
             self.failures.update(failed)
 
     def _stakes(self, survey: Survey, plan: RestorePlan) -> Stakes:
-        """The restored members could form a quorum without us, and so could the old ones until their data is backed up."""
+        """Return the voter sets that could form a quorum: the restored members, and the old ones until their backup."""
         electorates: list[Voters] = [plan.targets]
         if "switch" not in self._done:
             old = diagnose(survey, RecoverOptions(frozenset(plan.dead))).seats

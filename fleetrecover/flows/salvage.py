@@ -340,7 +340,10 @@ def _checked(
 
 
 def _state(node: NodeFacts) -> Hashable:
-    """etcd commits once more when the fence stops it. That changes no key, and only a reboot can tear a commit."""
+    """Return the cache key of a database's check. It ignores the commit that etcd makes when the fence stops it.
+
+    That commit changes no key, and only a reboot can tear a commit.
+    """
     return node.name, node.boot, node.db and replace(node.db, txid=0, size=0), node.log is None
 
 

@@ -67,7 +67,7 @@ class UndeleteReport:
 
     `overtaken` counts the keys that someone else wrote first. `replaced` has the last revision of each replaced object.
     `pauses` are the hosts whose controller managers pause, and `unpaused` says why they cannot. `pause_seconds` lasts until
-    one of them leads again, and is None if none did. `pause_steps` say how to pause them by hand.
+    one of them leads again, and is None if none did. `pause_steps` say how to pause them manually.
     `unjudged` says that no controller manager ran to see an encrypted replacement.
     """
 

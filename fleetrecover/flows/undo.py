@@ -174,7 +174,7 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
         )
 
     def undo_later_run(self, survey: Survey, run: str, grip: RunHandle) -> tuple[StepResult, ...]:
-        """Undo a run that continued the wanted one. A host that is away does not stop the next undo, which reports it."""
+        """Undo a run that continued the wanted one. An unreachable host does not stop the next undo, which reports it."""
         survey, plan = self.plan_next(survey, run)
         with recorded(survey.fleet.cluster, run, self.command, {"survivor": plan.survivor}, self.stopped) as journal:
             worker = _worker(self.means, survey, grip.token, grip.journal)
@@ -294,7 +294,7 @@ def _same(agreed: u.UndoPlan, fresh: u.UndoPlan) -> bool:
 
 
 def _if_gone(silent: Sequence[str]) -> str:
-    """Return the way on if these hosts, which an undo needs, are gone for good."""
+    """Return the advice for the case that these hosts, which an undo needs, are gone for good."""
     return Again("recover", frozenset()).if_gone(silent)
 
 
