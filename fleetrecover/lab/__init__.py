@@ -10,7 +10,7 @@
         acknowledged = writer.stop()
     lab.power_on("etcd1")                                          # the same disk; quorum is lost
     # … fleetrecover recover --inventory {lab.inventory} …
-    assert client.verify(acknowledged, "etcd1").whole
+    assert not client.verify(acknowledged, "etcd1").missing
     lab.reset_etcd("3.5.16")                                       # all repaired, a fresh cluster, seconds
     lab.down()                                                     # Lab.clear("demo") also clears half a lab
 
@@ -20,7 +20,7 @@ namespaces. Its root is an overlay over the machine's own, so every file can be 
 be read from here, powered off or not). In it run an sshd, a dockerd with its containerd, and an etcd as RKE1 starts it.
 Users: root, `ops` (may `sudo -n`), `nosudo`; all with the lab's key.
 
-    looking     exec, shell, etcdctl, ssh_argv, status
+    inspecting  exec, shell, etcdctl, ssh_argv, status
     breaking    power_off, cut, netem, kill_etcd, kill_all_at_once, remove_etcd, wipe, stop_dockerd, fill_disk
     repairing   power_on, reconnect, clear_netem, start_dockerd, unfill_disk, reset_etcd, wait_healthy
 

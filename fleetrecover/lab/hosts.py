@@ -70,7 +70,7 @@ class Hosts:
         """One host as it is at this moment."""
         return host.look(self._state, self._spec(name))
 
-    # --- looking in, past SSH ---
+    # --- access without SSH ---
 
     def exec(
         self, name: str, argv: Sequence[str], input: bytes | None = None, timeout: float = 120.0
@@ -150,7 +150,7 @@ class Hosts:
             argv = [engine, "import", *options, "-", reference]
             run(host.enter_argv(self.pid(name), argv), stdin=source, timeout=180)
 
-    # --- small helps ---
+    # --- helper methods ---
 
     def _lock(self) -> AbstractContextManager[None]:
         return held(lock_path(self.directory))

@@ -63,7 +63,7 @@ def running() -> dict[str, int]:
 
 
 def wanted(directory: Path) -> dict[str, dict[str, Any]]:
-    """The pods of the directory: uid → manifest. The uid is of the file's name and all that it says."""
+    """Read the directory's static pods: uid → manifest. The uid is a hash of the file's path and content."""
     found = {}
     for file in sorted(directory.glob("[!.]*")):
         try:

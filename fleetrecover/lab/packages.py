@@ -289,7 +289,7 @@ def _unpack_into(target: Path, packages: Sequence[bytes]) -> None:
 
 @contextlib.contextmanager
 def renamed_into(target: Path) -> Iterator[Path]:
-    """A place to fill beside the target, renamed at the end: what was killed leaves nothing that looks complete."""
+    """Yield a temporary path that is renamed to `target` at the end, so a killed process leaves no partial target."""
     target.parent.mkdir(parents=True, exist_ok=True)
     place = Path(tempfile.mkdtemp(prefix=".new-", dir=target.parent))
     try:

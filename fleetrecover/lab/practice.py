@@ -128,7 +128,7 @@ SCENES = (
 
 
 def drawn(seed: int) -> Scene:
-    """The scene of that seed."""
+    """Return the scenario that a random seed selects."""
     return random.Random(seed).choice(SCENES)
 
 
@@ -283,7 +283,7 @@ def hand_over(environment: Mapping[str, str], say: Say) -> None:
     sys.stdin.readline()
 
 
-# --- the whole ---
+# --- running the drill ---
 
 
 def practise(

@@ -57,7 +57,7 @@ def open_transport(
     """Return the transport that `[ssh] client` selects: Fabric or the system's ssh(1).
 
     With Fabric, connections to the hosts in `asked` start at once, in parallel with the remaining imports. Without
-    `credentials`, passwords come from the environment alone. `report` is told what each connection waits for.
+    `credentials`, passwords come from the environment alone. `report` receives the stage of each connection.
     """
     keep_readable(fleet.cluster, fleet.ssh.user, *(name for host in fleet.hosts for name in (host.name, host.user)))
     if credentials is None:
@@ -93,6 +93,6 @@ def _ssh_transport(fleet: Fleet, asked: Iterable[Host], credentials: Credentials
 def __getattr__(name: str) -> Any:
     if name not in __all__:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    from importlib import import_module  # noqa: PLC0415 - what only looks at files loads no Fabric
+    from importlib import import_module  # noqa: PLC0415 - commands that only read files load no Fabric
 
     return getattr(import_module(f"{__name__}.{_HOMES.get(name, 'retry')}"), name)

@@ -111,7 +111,7 @@ _CURRENT: ContextVar[Handover[Any] | None] = ContextVar("handover", default=None
 
 
 def current() -> Handover[Any]:
-    """Return the handover of the enclosing `handing_over`, or else one that keeps nothing."""
+    """Return the handover of the enclosing `handing_over`, or else one that stores no links."""
     return _CURRENT.get() or Handover()
 
 

@@ -429,7 +429,7 @@ class _Link:
             raise OSError(str(error)) from error
 
     def leave(self) -> None:
-        """End the `sh` that is kept, if there is one."""
+        """End the cached `sh`, if there is one."""
         kept, self._kept = self._kept, None
         if kept is not None:
             kept[1].end()
@@ -869,7 +869,7 @@ class _Signal(threading.Event):
 
 
 def _first(wanted: Sequence[str], available: Sequence[str]) -> list[str]:
-    """Return what is available, the wanted ones first."""
+    """Return the available algorithms, the wanted ones first."""
     chosen = [name for name in wanted if name in available]
     return chosen + [name for name in available if name not in chosen]
 

@@ -329,7 +329,7 @@ class Dialogue:
         self._settle(accepted=True)
 
     def refused(self) -> None:
-        """Report that the last secret was wrong. The turn is kept, so that the next question is about the same account."""
+        """Report that the last secret was wrong. The lock stays held, so that the next question is about the same account."""
         self._settle(accepted=False, keep_turn=True)
 
     def withdrawn(self) -> None:

@@ -52,7 +52,7 @@ class Trust:
     authorities: tuple[HostKey, ...] = ()
 
     def accepts(self, blob: bytes) -> bool:
-        """Whether a host that shows this key is who it says it is."""
+        """Return whether this key is known for the host, and not revoked."""
         return any(key.blob == blob for key in self.keys) and self.revocation(blob) is None
 
     def revocation(self, blob: bytes) -> HostKey | None:
@@ -90,7 +90,7 @@ class _Line:
 class KnownHosts:
     """The lines of one or more known_hosts files.
 
-    Lines with plain names only are found by name; what has a wildcard, a hash or a marker is looked through each time.
+    Lines with only plain names are indexed by name. Lines with a wildcard, a hash or a marker are scanned for each host.
     """
 
     _by_name: dict[str, list[_Line]] = field(default_factory=dict)
@@ -109,7 +109,7 @@ class KnownHosts:
         return known
 
     def add(self, text: str, source: str) -> None:
-        """Take in the lines of one file."""
+        """Parse the text of one file, and add its lines."""
         for number, raw in enumerate(text.split("\n"), 1):
             line = _parse(raw, _("{source}, line {number}", source=source, number=number))
             if line is None:

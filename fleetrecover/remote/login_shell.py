@@ -55,7 +55,7 @@ class LoginShells:
 
     @property
     def first(self) -> LoginShell:
-        """The shell for a host's first request, if no password is at hand."""
+        """The shell for a host's first request, if no password is available."""
         return SUDO if self._fleet.ssh.sudo else PLAIN
 
     def of(self, host: Host) -> LoginShell:

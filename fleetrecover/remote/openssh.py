@@ -366,7 +366,7 @@ class _Master:
             self._idle.append((shell, wire))
 
     def leave(self) -> None:
-        """End the sessions that are kept."""
+        """End the idle sessions."""
         with self._count:
             idle, self._idle = self._idle, []
         for __, wire in idle:

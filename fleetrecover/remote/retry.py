@@ -119,7 +119,7 @@ def refusal(*texts: str) -> Callable[[BaseException], bool]:
 
 
 MEMBER_ADD_POLICY = Policy(refusal(*PASSING), limits.MEMBER)
-"""For changes of membership, refused for some 5 s after the last join. Each new try looks first whether it was done."""
+"""For changes of membership, refused for some 5 s after the last join. Each retry first checks whether it was done."""
 
 FENCE_POLICY = Policy(refusal("Cannot update container"), limits.FENCE)
 """For a restart policy update, which fails if a crash-looping container exits or restarts at that moment."""

@@ -86,7 +86,7 @@ class SilentHosts:
         threading.Thread(target=keep_trying, name=f"watch {host.name}", daemon=True).start()
 
     def _try(self, host: Host, silence: _Silence) -> None:
-        silent = False  # an attempt that breaks has seen nothing, so the next request looks for itself
+        silent = False  # an attempt that raises proves nothing, so the next request connects itself
         try:
             silent = self._is_silent(host)
         finally:

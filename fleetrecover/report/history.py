@@ -89,7 +89,7 @@ def print_history(
 ) -> None:
     """Print the reach of the history, its deletions, and the command that brings them back if they are one accident.
 
-    `overwrites` is None if they were not looked for.
+    `overwrites` is None if they were not searched for.
     """
     _print_reach(out, cluster, history)
     if overwrites is not None:
@@ -392,7 +392,7 @@ def history_document(
 
 
 def print_undelete_plan(out: Console, cluster: str, report: UndeleteReport, *, whole: bool) -> None:
-    """Print the objects that come back, those that do not, and what to look at."""
+    """Print the objects that come back, those that do not, and the warnings."""
     plan = report.plan
     keys = counted(len(plan.writes), "key")
     prose(out, _("Cluster {cluster}: bring back {keys}", cluster=cluster, keys=keys), style="bold")
@@ -497,7 +497,7 @@ def _replace_advice(plan: UndeletePlan) -> list[str]:
 
 
 def print_undeleted(out: Console, report: UndeleteReport, *, whole: bool) -> None:
-    """Print the result, and again what is left to look at."""
+    """Print the result, and repeat the warnings."""
     if report.run and (report.created or report.replaced or not report.plan.is_partial):
         keys = counted(report.created + len(report.replaced), "key")
         prose(out, _("Brought back {keys} as of {moment}.", keys=keys, moment=report.moment), style="bold")

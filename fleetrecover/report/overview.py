@@ -35,7 +35,7 @@ UNREACHABLE = {
 }
 """What a host's row says for each kind of connection problem."""
 WAL_UNSEEN = {"forbidden": _("no permission"), "in-container": _("in the container"), UNMOUNTED: _("not mounted")}
-"""What a host's row says if its WAL could not be looked at. Any other such problem is `unknown`."""
+"""What a host's row says if its WAL could not be read. Any other such problem is `unknown`."""
 _WAL_PROBLEMS = {"missing": _("empty"), "corrupt": _("WAL damaged"), **WAL_UNSEEN}
 _COLUMNS = (
     Column(_("NODE")),

@@ -239,7 +239,7 @@ class Waits:
             )
 
     def _is_due(self, node: str, kind: str) -> bool:
-        """Return whether the node may have another line of that kind, and if so count it as said."""
+        """Return whether the node may have another line of that kind, and if so record the line's time."""
         last = self._said.get((node, kind))
         due = self.verbose or last is None or self.clock() - last >= limits.TELL_AGAIN
         if due:

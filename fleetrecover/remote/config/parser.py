@@ -161,7 +161,7 @@ class _Reading:
         return name if is_address(name) else name.lower()
 
     def resolved(self) -> Resolved:
-        """Return it as `ssh -G` prints it."""
+        """Return the settings as `ssh -G` prints them."""
         host, user = self.connected_to(), self.values.get("user", (login(),))[0]
         found = {"port": ("22",), **self.values, "hostname": (host,), "user": (user,)}
         if "hostkeyalias" in found:
@@ -279,7 +279,7 @@ class _Reading:
         return matched
 
     def _match(self, raw: str, place: _Place, *, dead: bool) -> bool:
-        """Judge a Match line: all of its criteria must hold."""
+        """Evaluate a Match line: all of its criteria must hold."""
         result, criteria = True, 0
         rest = raw
         while rest:
@@ -321,7 +321,7 @@ class _Reading:
         raise place.error(_("Match {name} is not supported", name=name))
 
     def _host_now(self, place: _Place) -> str:
-        """Return what `Match host` looks at: HostName, if a line above has set it."""
+        """Return the name that `Match host` tests: HostName, if a line above has set it."""
         if "hostname" not in self.values:
             return self.host
         host = self.host

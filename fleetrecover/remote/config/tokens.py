@@ -81,7 +81,7 @@ class Tokens:
         }
 
     def _expand(self, text: str, allowed: str, keyword: str, *, variables: bool) -> str:
-        """Expand in one pass, as ssh does: what a token or variable brings is not looked through again."""
+        """Expand in one pass, as ssh does: the value of a token or variable is not expanded again."""
         values = self._values() if "%" in text else {}
 
         def one(match: re.Match[str]) -> str:
