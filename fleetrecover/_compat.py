@@ -138,7 +138,7 @@ def _alias_attributes(owner: Any, renames: dict[str, str]) -> None:
         belongs_to_class = hasattr(value, "__get__") or new.isupper()
         setattr(owner, old, value if belongs_to_class else _forward_attribute(new))
 
-    def adopt_overrides(subclass: Any, **kwargs: Any) -> None:
+    def adopt_overrides(subclass: Any, /, **kwargs: Any) -> None:
         super(owner, subclass).__init_subclass__(**kwargs)
         for old, new in renames.items():
             if old in vars(subclass) and new not in vars(subclass):
